@@ -69,8 +69,9 @@ type Limiter struct {
 // methods report invalid arguments.
 //
 // A limit is its name and per, so limiters with different periods count separately. A key keeps the
-// number of calls that it has used, so a different n or burst applies immediately. If callers use
-// different ones, as during a rollout, their calls together keep the highest rate and the largest burst.
+// number of calls that it has used, so a different n or burst applies immediately. But a key is never
+// blocked for longer than the rate of its last call would need to regain all calls. If callers use
+// different rates, as during a rollout, their calls together keep the highest rate and the largest burst.
 //
 // A call may pass late if the store's answer or the process is delayed: by per/n, by 100 ms, or by twice
 // the store's last round trip, whichever is longest. The calls of that time can join those of the next
@@ -85,8 +86,8 @@ func (c *Client) Limiter(name string, n int, per time.Duration, burst int) *Limi
 // of the rate and the burst. The rate is then no guarantee.
 //
 // The share of the burst is rounded up, and each new process brings its own. The store does not learn
-// of those calls. Where a count needs a lease, the share also applies to a key that a crash has blocked,
-// and while a new or restarted store grants none.
+// of those calls, and an n above the share needs the store. Where a count needs a lease, the share also
+// applies to a key that a crash has blocked, and while a new or restarted store grants none.
 func (l *Limiter) OrLocal(replicas int) *Limiter { return l.withRate(l.rate.OrLocal(replicas)) }
 
 func (l *Limiter) withRate(rate ratelimit.Rate, err error) *Limiter {
@@ -125,10 +126,13 @@ func (l *Limiter) AllowN(ctx context.Context, key string, n int) (Quota, error) 
 // The turns do not depend on the distance from the store, because waiters book them in advance. If a
 // waiter leaves, its turn passes to the next one, or returns to the key unless a different process has
 // booked a later one. A process that ends loses the turns that it has booked: those of up to a renew
-// interval, or one.
+// interval, or that of one waiter.
 func (l *Limiter) Wait(ctx context.Context, key string) error { return l.WaitN(ctx, key, 1) }
 
 // WaitN is like [Limiter.Wait] for n calls, which pass together. n must not exceed the burst.
+//
+// It books its turn when the first of those calls is near, so that smaller waiters cannot keep it out.
+// Other callers then wait behind it, and a crash loses all n calls.
 func (l *Limiter) WaitN(ctx context.Context, key string, n int) error {
 	if err := l.checkCalls(n); err != nil {
 		return err
@@ -140,8 +144,9 @@ func (l *Limiter) WaitN(ctx context.Context, key string, n int) error {
 // Refund gives n calls back to key, for example after a further limit has refused them. A key never gets
 // more than its burst. Do not repeat it after an error, because the store may have carried it out.
 //
-// A different process may go on to refuse the key for a fifth of the renew interval, and its waiters
-// may sleep for two lease durations.
+// It has no effect while waiters have booked turns in advance, because those cannot move. A different
+// process may go on to refuse the key for a fifth of the renew interval, and its waiters may sleep
+// for two lease durations.
 func (l *Limiter) Refund(ctx context.Context, key string, n int) error {
 	if err := l.checkCalls(n); err != nil {
 		return err

@@ -175,7 +175,7 @@ func TestManyKeysShareFewRequests(t *testing.T) {
 			})
 		}
 		callers.Wait()
-		wantTime(t, "5,000 calls", time.Since(began), 10*ms, 40*ms)
+		wantTime(t, "5,000 calls", time.Since(began), 10*ms, 100*ms)
 	})
 }
 

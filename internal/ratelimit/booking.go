@@ -50,15 +50,20 @@ func (k *keyState) horizon(waited time.Duration) time.Duration {
 
 // advanceBooking starts a query if one is due, and otherwise returns its time.
 func (k *keyState) advanceBooking(ctx actor.Context, now actor.Instant) actor.Instant {
-	first := front(&k.unbooked)
+	var count backend.Count
+	at, first := actor.MaxInstant, front(&k.unbooked)
 	switch {
-	case first == nil:
+	case first == nil && (k.booked.Len() < len(k.turns) || !k.hasDistantTurn(now)):
 		k.mustLook = false
 		return k.offerSpareTurns(ctx, now)
 	case now < k.pausedUntil:
 		return k.pausedUntil
+	case first != nil:
+		count, at = k.planBooking(now, first)
 	}
-	count, at := k.planBooking(now, first)
+	if at > now {
+		at = min(at, k.known.at.Add(k.spread+2*k.limiter.Params.Lease)) // notices a reset
+	}
 	if k.hasFailed || k.skipsStore(now) { // a store that loses its answers would count each attempt
 		count, at = backend.Count{}, now
 	}
@@ -78,9 +83,8 @@ func (k *keyState) planBooking(now actor.Instant, first *Take) (backend.Count, a
 		return backend.Count{}, actor.MaxInstant
 	}
 	known := k.known.tallyAt(now, k.Rate)
-	nextLook := k.known.at.Add(k.spread + 2*l.Params.Lease)             // notices a reset
 	if known.Left < k.Rate.untilUsed(known, k.Rate.burst-first.Calls) { // a faster rate has used the key
-		return backend.Count{}, min(now.Add(known.Left), nextLook)
+		return backend.Count{}, now.Add(known.Left)
 	}
 	// The horizon applies to the first call of a turn, or small turns would keep a large one out.
 	wait, since := k.knownWait(now, 1), max(first.since, k.bookedAt)
@@ -88,7 +92,7 @@ func (k *keyState) planBooking(now actor.Instant, first *Take) (backend.Count, a
 	if wait > horizon {
 		turn := now.Add(wait)
 		opens := turn.Add(-k.horizon(turn.Add(-2 * l.Params.Lease).Sub(since)))
-		return backend.Count{}, min(opens, nextLook)
+		return backend.Count{}, opens
 	}
 	most -= k.bookedCalls
 	count := backend.Count{Size: first.Calls, Within: horizon + time.Duration(first.Calls-1)*step}
@@ -123,8 +127,9 @@ func (k *keyState) bookingAnswered(ctx actor.Context, a *counter.Answer) {
 	case offered != nil && a.Counted == 0:
 		k.keepSpareTurns(now, offered, a)
 	default:
+		k.dropResetTurns(now, a)
 		k.addTurns(now, a)
-		if k.refuseLate(ctx, func(calls int64) Refused { return Refused{k.Rate.quota(a.Tally), k.knownWait(now, calls)} }) {
+		if k.refuseLate(ctx, k.Rate.burst, func(calls int64) Refused { return Refused{k.Rate.quota(a.Tally), k.knownWait(now, calls)} }) {
 			k.storeHasRefused(now)
 		}
 	}

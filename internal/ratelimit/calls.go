@@ -68,10 +68,15 @@ func (k *keyState) askForCalls(ctx actor.Context, now actor.Instant) {
 		return false
 	})
 	k.calls = others
-	count := backend.Count{Burst: backend.MaxCount}
+	var count backend.Count
 	if takesBack {
 		for _, c := range k.asked {
 			count.Calls = max(count.Calls+c.Calls, -backend.MaxCount)
+		}
+		// A refund keeps the burst, so it does nothing while turns are booked. The next waiter would get
+		// the same time as the last one.
+		if count.Calls == -backend.MaxCount {
+			count.Burst = backend.MaxCount
 		}
 	} else {
 		count = k.chooseCalls(now)

@@ -88,9 +88,13 @@ func (k *keyState) decideWithoutStore(ctx actor.Context, calls []*Take, why erro
 }
 
 // passWaitersLocally serves the waiters from the share once the booked turns are used. It returns the
-// time for the next one. A waiter that exceeds the share waits for the store, and so do those behind it.
+// time for the next one. A waiter that exceeds the share waits for the store.
 func (k *keyState) passWaitersLocally(ctx actor.Context, now actor.Instant) actor.Instant {
-	for w := front(&k.unbooked); w != nil && len(k.turns) == 0 && k.Rate.HasShareFor(w.Calls); w = front(&k.unbooked) {
+	for next := k.unbooked.Front(); next != nil && len(k.turns) == 0; {
+		w := next.Value.(*Take)
+		if next = next.Next(); !k.Rate.HasShareFor(w.Calls) {
+			continue
+		}
 		if wait := k.localRefusal(now, w.Calls).RetryAfter; wait > 0 {
 			return now.Add(wait)
 		}
@@ -102,10 +106,7 @@ func (k *keyState) passWaitersLocally(ctx actor.Context, now actor.Instant) acto
 // continueLocally serves the waiters after a failure. It ends their pause at the next local turn, so
 // that the share does not add to the rate of a store that is back.
 func (k *keyState) continueLocally(ctx actor.Context, now actor.Instant) {
-	if w := front(&k.unbooked); w != nil && !k.Rate.HasShareFor(w.Calls) {
-		return
-	}
-	k.refuseLate(ctx, func(calls int64) Refused { return k.localRefusal(now, calls) })
+	k.refuseLate(ctx, k.Rate.share().burst, func(calls int64) Refused { return k.localRefusal(now, calls) })
 	next := k.passWaitersLocally(ctx, now)
 	if next == actor.MaxInstant {
 		next = now.Add(k.localRefusal(now, 1).RetryAfter)

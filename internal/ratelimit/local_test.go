@@ -150,3 +150,18 @@ func TestWaiterDoesNotUseUpAKeyWhileAnswersAreLost(t *testing.T) {
 		wantBurst(t, mail, "key", 98)
 	})
 }
+
+func TestWaiterBeyondTheShareHoldsUpNoOther(t *testing.T) {
+	virtual(t, func(t *testing.T, s *server) {
+		mail, large := s.open(t, 0).Limiter("mail", 10, time.Second, 8).OrLocal(4), make(chan error, 1)
+		s.Stop()
+		go func() { large <- mail.WaitN(t.Context(), "key", 3) }()
+		time.Sleep(time.Second)
+		must(t, mail.Wait(simba.WaitAtMost(t.Context(), time.Second), "key"))
+		if len(large) > 0 {
+			t.Errorf("three calls have got %v from a share of two", <-large)
+		}
+		s.Start(nil, 0)
+		must(t, <-large)
+	})
+}

@@ -2,6 +2,7 @@ package ratelimit_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/testkit/teststore"
 	"github.com/simba-go/simba/observe"
+	"github.com/simba-go/simba/schedule/jobs"
 )
 
 // writeOldNote stores a key of "mail" as v0.18 does.
@@ -155,5 +157,41 @@ func TestRateHoldsAlthoughAClockIsAhead(t *testing.T) {
 		if burst := tr.burst(100 * ms); burst > 10 || len(tr.passes) < 95 {
 			t.Errorf("%d calls have passed, with a burst of %.1f", len(tr.passes), burst)
 		}
+	})
+}
+
+func TestResetOfAnOldQuotaLasts(t *testing.T) {
+	virtual(t, func(t *testing.T, s *server) {
+		s.writeOldNote(t, 10*time.Minute)
+		mail := s.open(t, 0).Limiter("mail", 10, 10*time.Minute, 10)
+		must(t, mail.Reset(t.Context(), "key"))
+		for range 24 {
+			time.Sleep(30 * time.Second)
+			wantQuota(t, mail, 0, simba.Quota{Remaining: 10})
+		}
+	})
+}
+
+func TestOldQuotaStaysWithItsLimit(t *testing.T) {
+	virtual(t, func(t *testing.T, s *server) {
+		s.writeOldNote(t, 20*time.Hour)
+		c := s.open(t, 0)
+		wantBurst(t, c.Limiter("mail", 3, 6*time.Second, 3), "key", 3)
+		wantBurst(t, c.Limiter("mail", 7, time.Hour, 7), "key", 7)
+		wantBurst(t, c.Limiter("mail", 24, day, 24), "key", 4)
+	})
+}
+
+func TestCopyKeepsTheResetOfAnOldQuota(t *testing.T) {
+	virtual(t, func(t *testing.T, target *server) {
+		source := &server{Server: teststore.NewServer(actor.NewGoClock()), counts: true}
+		source.writeOldNote(t, 20*time.Hour)
+		c := source.open(t, 0)
+		must(t, errors.Join(c.Limiter("mail", 24, day, 24).Reset(t.Context(), "key"), c.Close(t.Context())))
+		to := target.Connect(nil)
+		options := jobs.CopyOptions{Client: []simba.Option{quiet, simba.WithClock(actor.NewGoClock())}}
+		_, err := jobs.Copy(t.Context(), source.Memory, either(target, teststore.Counting(to), to), options)
+		must(t, err)
+		wantBurst(t, target.open(t, 0).Limiter("mail", 24, day, 24), "key", 24)
 	})
 }

@@ -106,13 +106,16 @@ func TestRefundAndResetReachOtherProcesses(t *testing.T) {
 
 func TestResetWakesWaiters(t *testing.T) {
 	virtual(t, func(t *testing.T, s *server) {
-		a, b := s.open(t, 0).Limiter("api", 1, day, 1), s.open(t, 0).Limiter("api", 1, day, 1)
+		a, b := s.open(t, 0).Limiter("api", 24, day, 10), s.open(t, 0).Limiter("api", 24, day, 10)
 		for resets, longest := range map[*simba.Limiter]time.Duration{a: 0, b: 2 * lease} {
-			a.Allow(t.Context(), "key")
-			time.AfterFunc(time.Minute+ms, func() { resets.Reset(t.Context(), "key") })
-			took, err := timed(t.Context(), a.Wait)
-			must(t, err)
-			wantTime(t, "after the reset", took-time.Minute-ms, 0, longest)
+			for used, n := range map[int]int{10: 1, 9: 10} { // the latter books its turn
+				must(t, errors.Join(a.Reset(t.Context(), "key"), a.WaitN(t.Context(), "key", used)))
+				time.AfterFunc(time.Minute+ms, func() { resets.Reset(t.Context(), "key") })
+				took, err := timed(t.Context(), func(ctx context.Context, key string) error { return a.WaitN(ctx, key, n) })
+				must(t, err)
+				wantTime(t, "after the reset", took-time.Minute-ms, 0, longest)
+				wantBurst(t, a, "key", 10-n)
+			}
 		}
 	})
 }
@@ -175,5 +178,35 @@ func TestWaiterOfASmallerPlanRestsUntilTheKeyIsForgotten(t *testing.T) {
 		if s.calls.Load() > 20 {
 			t.Errorf("got %d calls of the store", s.calls.Load())
 		}
+	})
+}
+
+func TestRefundGivesNoWaiterTheTimeOfABookedTurn(t *testing.T) {
+	virtual(t, func(t *testing.T, s *server) {
+		vendor, tr := s.open(t, 0).Limiter("vendor", 1, time.Second, 1), newTraffic(t)
+		must(t, vendor.Allow(t.Context(), "key"))
+		tr.add(s.open(t, 0).Limiter("vendor", 1, time.Second, 1).Wait, 0)
+		time.Sleep(100 * ms)
+		must(t, vendor.Refund(t.Context(), "key", 1))
+		tr.add(vendor.Wait, 0)
+		time.Sleep(5 * time.Second)
+		if burst := tr.burst(time.Second); burst != 1 {
+			t.Errorf("got a burst of %.1f", burst)
+		}
+	})
+}
+
+func TestSmallWaiterTakesOnlyItsPartOfALargeTurn(t *testing.T) {
+	virtual(t, func(t *testing.T, s *server) {
+		api := s.open(t, 0).Limiter("api", 1, time.Second, 10)
+		must(t, api.WaitN(t.Context(), "key", 10))
+		leaving, leave := context.WithCancel(t.Context())
+		go api.WaitN(leaving, "key", 10)
+		synctest.Wait()
+		time.AfterFunc(200*ms, leave)
+		took, err := timed(t.Context(), api.Wait)
+		must(t, err)
+		wantTime(t, "the wait", took, time.Second, time.Second)
+		wantQuota(t, api, 0, simba.Quota{ResetAfter: 10 * time.Second})
 	})
 }

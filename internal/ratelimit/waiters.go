@@ -2,6 +2,7 @@ package ratelimit
 
 import (
 	"container/list"
+	"slices"
 	"time"
 
 	"github.com/simba-go/simba/actor"
@@ -120,12 +121,14 @@ func (k *keyState) failWaiters(ctx actor.Context, err error) {
 
 // refuseLate refuses the waiters without a turn that cannot get one before their deadlines. refusal
 // returns the answer behind so many calls, whose RetryAfter is their wait. It reports whether there
-// were any.
-func (k *keyState) refuseLate(ctx actor.Context, refusal func(calls int64) Refused) (hasRefused bool) {
+// were any. It leaves out those with more than most calls.
+func (k *keyState) refuseLate(ctx actor.Context, most int64, refusal func(calls int64) Refused) (hasRefused bool) {
 	now, ahead := ctx.Now(), int64(0)
 	for next := k.unbooked.Front(); next != nil; {
 		w := next.Value.(*Take)
-		next = next.Next()
+		if next = next.Next(); w.Calls > most {
+			continue
+		}
 		if r := refusal(ahead + w.Calls); now.Add(r.RetryAfter) > max(now, w.deadline) {
 			k.answerWaiter(ctx, w, r)
 			hasRefused = true
@@ -157,9 +160,12 @@ func (k *keyState) passWaiters(ctx actor.Context, now actor.Instant) actor.Insta
 		case now > t.lapses:
 		case w == nil:
 			return t.lapses.Add(1)
+		case w.Calls < t.calls:
+			k.splitFirstTurn(w.Calls)
+			continue
 		case now < t.at:
 			return t.at
-		case w.Calls <= t.calls:
+		case w.Calls == t.calls:
 			k.unqueue(w)
 			ctx.Send(w.caller, Passed{Quota: t.quota})
 		}
@@ -167,4 +173,27 @@ func (k *keyState) passWaiters(ctx actor.Context, now actor.Instant) actor.Insta
 		k.matchTurns()
 	}
 	return actor.MaxInstant
+}
+
+// splitFirstTurn makes a turn of its first calls, for a waiter that has fewer than the one that has left.
+func (k *keyState) splitFirstTurn(calls int64) {
+	first, rest := k.turns[0], &k.turns[0]
+	rest.calls -= calls
+	rest.lapses = rest.lapses.Add(time.Duration(calls) * k.Rate.step)
+	first.calls, first.at = calls, first.at.Add(-time.Duration(rest.calls)*k.Rate.step)
+	k.turns = slices.Insert(k.turns, 0, first)
+	k.matchTurns()
+}
+
+// hasDistantTurn reports whether a turn for several calls is further away than other turns can be.
+func (k *keyState) hasDistantTurn(now actor.Instant) bool {
+	return len(k.turns) > 0 && k.turns[len(k.turns)-1].at > now.Add(2*k.limiter.Params.Lease)
+}
+
+// dropResetTurns forgets the turns that a reset has removed from the store, so that they are booked again.
+func (k *keyState) dropResetTurns(now actor.Instant, a *counter.Answer) {
+	if k.hasDistantTurn(now) && a.Used <= k.Rate.burst-k.turns[len(k.turns)-1].calls {
+		k.turns, k.bookedCalls = nil, 0
+		k.matchTurns()
+	}
 }

@@ -34,6 +34,7 @@ func TestLimiterSaysUnavailableOnlyForItsStore(t *testing.T) {
 		defer c.Close(t.Context())
 		mail := c.Limiter("mail", 1, time.Hour, 1)
 		must(0, mail.Allow(t.Context(), "alice"))
+		used := mail.Allow(t.Context(), "alice")
 		server.Stop()
 		defer server.Start(nil, 0)
 		request, hangUp := context.WithCancel(t.Context())
@@ -43,8 +44,10 @@ func TestLimiterSaysUnavailableOnlyForItsStore(t *testing.T) {
 			err  error
 			want bool
 		}{
+			{"a used rate", used, false},
+			{"a rate that is known to be used", mail.Allow(t.Context(), "alice"), false},
 			{"a caller that hangs up", mail.Wait(limited(request), "bob"), false},
-			{"a used rate", mail.Allow(t.Context(), "alice"), false},
+			{"a used rate, which may have been reset since", mail.Allow(t.Context(), "alice"), true},
 			{"a try", mail.Allow(t.Context(), "bob"), true},
 			{"a limited wait", mail.Wait(limited(t.Context()), "bob"), true},
 		} {

@@ -34,4 +34,18 @@ func (c *programClient) useLimiters(key string) {
 		})
 	}
 	ask(draw(c.Limiter("share", 10, time.Second, 1).OrLocal)(3).Wait)
+
+	weighed := c.Limiter("weighed", 10, time.Second, 3)
+	ask(func(ctx context.Context, key string) error {
+		if _, err := draw(weighed.AllowN)(ctx, key, 2); err != nil {
+			return err
+		}
+		if err := draw(weighed.Refund)(ctx, key, 1); err != nil {
+			return err
+		}
+		if err := draw(weighed.WaitN)(ctx, key, 3); err != nil {
+			return err
+		}
+		return draw(weighed.Reset)(ctx, key)
+	})
 }

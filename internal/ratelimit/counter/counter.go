@@ -33,7 +33,7 @@ type Config struct {
 type Query struct {
 	Name   string        // from job.RateName
 	Period time.Duration // of the limit
-	Burst  int64         // of the limit, which may differ from that of Count
+	Burst  int64         // of the limit, which may differ from that of Count; 0 ignores what v0.18 has stored
 	Count  backend.Count // without its Key
 	// Patience is how long the sender waits for each step. With zero, it waits for a key that a
 	// different process has locked, however long that takes.

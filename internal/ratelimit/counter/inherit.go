@@ -12,6 +12,9 @@ import (
 // A store that counts has such notes from v0.18, from before its migration, or from a copy.
 func (q *Query) isQuota() bool { return time.Duration(q.Burst)*q.Count.Step > time.Minute }
 
+// markPeriod returns the period of the key that marks a limit as inherited. A copy carries it along.
+func markPeriod(period time.Duration) time.Duration { return -period }
+
 // inherit answers a query with the store's result, unless the key's note has more calls. It then raises
 // the store's count to that number, and carries the query out again. Processes may do that at the same
 // time.
@@ -25,10 +28,11 @@ func (c *counter) inherit(ctx actor.Context, q *Query, first Answer, stored back
 		return
 	}
 	key := job.TallyKey(q.Name, q.Period)
-	look := backend.Count{Key: key + " inherited", Size: 1, Step: old.Left, Burst: 1}
-	raise := backend.Count{Key: key, Calls: old.Used, Size: 1, Step: q.Count.Step, Burst: min(old.Used, q.Burst)}
-	mark, again := look, q.Count
-	mark.Calls, again.Key = 1, key
+	raise := backend.Count{Key: key, Calls: old.Used, Size: 1, Step: q.Count.Step, Burst: old.Used}
+	mark := backend.Count{Key: job.TallyKey(q.Name, markPeriod(q.Period)), Calls: 1, Size: 1, Step: old.Left, Burst: 1}
+	look := backend.Count{Key: mark.Key, Size: 1, Step: backend.MaxNoteLifetime, Burst: 1} // so the mark lasts until it is forgotten
+	again := q.Count
+	again.Key = key
 	c.enqueue(ctx, entry{query: q, count: look, then: func(ctx actor.Context, a Answer, _ backend.NoteEntry) {
 		if a.Used > 0 {
 			q.answer(ctx, first)

@@ -16,6 +16,8 @@ const (
 	noteMargin = time.Minute
 	// maxPeriods fit into one note.
 	maxPeriods = 12
+	// unknownPeriod is that of a note of v0.18, which has only a time.
+	unknownPeriod = 0
 	// maxSkew is the difference between wall clocks that causes no warning.
 	maxSkew = 250 * time.Millisecond
 )
@@ -38,22 +40,41 @@ func (c *counter) read(entry backend.NoteEntry) note {
 	if !ok {
 		return note{wall: c.Wall()}
 	}
+	if len(parsed.Periods) == 0 {
+		parsed.Periods = []job.RatePeriod{{Period: unknownPeriod, Until: parsed.PaidAt}}
+	}
 	return note{parsed, true, c.Wall(), entry.Remaining}
+}
+
+func (n note) find(period time.Duration) (job.RatePeriod, bool) {
+	for _, p := range n.Periods {
+		if p.Period == period && p.Until > n.wall {
+			return p, true
+		}
+	}
+	return job.RatePeriod{}, false
+}
+
+// oldDebt returns the time that v0.18 has stored, if the query's limit may be the one that has written it.
+func (n note) oldDebt(q *Query) time.Duration {
+	p, ok := n.find(unknownPeriod)
+	_, isInherited := n.find(markPeriod(q.Period))
+	debt := min(time.Duration(p.Until-n.wall), n.remaining)
+	if !ok || isInherited || q.Burst == 0 || debt > time.Duration(q.Burst+1)*q.Count.Step+noteMargin {
+		return 0
+	}
+	return debt
 }
 
 // tally returns the calls of the query's limit.
 func (n note) tally(q *Query) backend.Tally {
 	step := q.Count.Step
-	if len(n.Periods) == 0 { // v0.18 has stored only a time
-		left := min(time.Duration(n.PaidAt-n.wall), n.remaining, time.Duration(q.Burst)*step)
-		used := stepsIn(max(0, left), step)
-		return backend.Tally{Used: used, Elapsed: time.Duration(used)*step - left, Left: left}.After(0, step)
+	p, ok := n.find(q.Period)
+	if !ok {
+		debt := n.oldDebt(q)
+		used := stepsIn(debt, step)
+		return backend.Tally{Used: used, Elapsed: time.Duration(used)*step - debt, Left: debt}
 	}
-	i := slices.IndexFunc(n.Periods, func(p job.RatePeriod) bool { return p.Period == q.Period })
-	if i < 0 {
-		return backend.Tally{}
-	}
-	p := n.Periods[i]
 	t := backend.Tally{Used: p.Used, Elapsed: time.Duration(n.wall - p.Since), Left: min(time.Duration(p.Until-n.wall), n.remaining)}
 	if t.Elapsed < 0 { // the writer's clock is ahead, and would regain that time again after each write of ours
 		ahead := stepsIn(-t.Elapsed, step)
@@ -67,9 +88,12 @@ func stepsIn(d, step time.Duration) int64 { return int64((d + step - 1) / step) 
 
 var errPeriods = fmt.Errorf("simba: on this store, a key can have at most %d limits with the same name", maxPeriods)
 
-// set replaces the calls of one period. It reports whether the note has room for them.
-func (n *note) set(period time.Duration, t backend.Tally) bool {
-	n.Periods = slices.DeleteFunc(n.Periods, func(p job.RatePeriod) bool { return p.Period == period || p.Until <= n.wall })
+// set replaces the calls of the query's limit. It reports whether the note has room for them.
+func (n *note) set(q *Query, t backend.Tally) bool {
+	period, hasOldDebt := q.Period, n.oldDebt(q) > 0
+	n.Periods = slices.DeleteFunc(n.Periods, func(p job.RatePeriod) bool {
+		return p.Period == period || p.Period == unknownPeriod && hasOldDebt || p.Until <= n.wall
+	})
 	if len(n.Periods) >= maxPeriods {
 		return false
 	}

@@ -176,11 +176,11 @@ func (c *counter) noteRead(ctx actor.Context, r *round, entry backend.NoteEntry)
 	for _, q := range unanswered(r.waiting) {
 		if !n.isReadable { // the burst may be used up
 			job.WarnUnreadable(c.Sink, r.name)
-			n.set(q.Period, backend.Tally{Used: q.Burst, Left: time.Duration(q.Burst) * q.Count.Step})
+			n.set(q, backend.Tally{Used: q.Burst, Left: time.Duration(q.Burst) * q.Count.Step})
 			n.isReadable, isChanged = true, true
 		}
 		result := q.count(now).Apply(n.tally(q))
-		if result.Counted != 0 && !n.set(q.Period, result.Tally) {
+		if result.Counted != 0 && !n.set(q, result.Tally) {
 			q.fail(ctx, errPeriods)
 			continue
 		}
