@@ -1,6 +1,8 @@
 package session
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -191,4 +193,9 @@ type Snapshot struct {
 	OthersWaitUntil actor.Instant
 	// Loss describes the last loss of writes that the store has reported.
 	Loss Loss
+}
+
+// IsCutOff reports whether the client has lost its session, and the store still leaves its calls unanswered.
+func (s *Snapshot) IsCutOff() bool {
+	return s.Session == "" && (s.LastErr == errNoAnswer || errors.Is(s.LastErr, context.DeadlineExceeded)) //deterministic:ignore it compares with a constant error
 }

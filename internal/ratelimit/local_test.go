@@ -165,3 +165,18 @@ func TestWaiterBeyondTheShareHoldsUpNoOther(t *testing.T) {
 		must(t, <-large)
 	})
 }
+
+func TestCallsHardlyWaitDuringALongSilence(t *testing.T) {
+	virtual(t, func(t *testing.T, s *server) {
+		api := s.open(t, 0).Limiter("api", 100, time.Second, 50)
+		s.fallSilent()
+		defer s.hook.Store(nil)
+		time.Sleep(2 * lease)
+		for range 20 {
+			if took, err := timed(t.Context(), api.Allow); took > 100*ms || !errors.Is(err, simba.ErrUnavailable) {
+				t.Errorf("got %v after %v, want ErrUnavailable within 100ms", err, took)
+			}
+			time.Sleep(time.Second)
+		}
+	})
+}

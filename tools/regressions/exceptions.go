@@ -12,6 +12,13 @@ var exceptions = []exception{
 		entry: "A job continues after its store has come back empty",
 		score: "minutes of attention for a healthy job", with: "Kind:empty restart", plus: 10,
 	},
+	// With retries, it repeats that tick, in each partition of a group.
+	{
+		entry: "A job continues after its store has come back empty",
+		score: "ticks and keys with two runs", with: "Kind:empty restart", plus: 4,
+	},
+	// Until the session has ended, each of three callers asks a silent store twice, and waits for 5 s.
+	{entry: "Limiters in an outage", score: "seconds that requests wait", with: "Call:Allow", plus: 30},
 }
 
 // exception lets one score grow by a part of its old value, and by a fixed amount.

@@ -43,9 +43,10 @@ type Query struct {
 
 	// Only the actor uses the remaining fields.
 	askedAt    actor.Instant
-	timer      actor.Timer // for isLate, or nil
-	obstacle   error       // what keeps the query from its answer
-	isSent     bool        // the store may have counted it
+	patience   time.Duration // at most Patience
+	timer      actor.Timer   // for isLate, or nil
+	obstacle   error         // what keeps the query from its answer
+	isSent     bool          // the store may have counted it
 	isAnswered bool
 }
 
@@ -104,9 +105,13 @@ type isLate struct{ query *Query }
 func (c *counter) Receive(ctx actor.Context, msg actor.Message) {
 	switch m := msg.(type) {
 	case *Query:
-		m.askedAt = ctx.Now()
+		view := c.View()
+		m.askedAt, m.patience = ctx.Now(), m.Patience
+		if view.IsCutOff() { // or each request of a service would hang during a long outage
+			m.patience = min(m.patience, c.Params.RenewInterval/50)
+		}
 		m.beginStep(ctx, ErrNoAnswer)
-		if c.View().Counts && m.askedAt >= c.roundsUntil {
+		if view.Counts && m.askedAt >= c.roundsUntil {
 			c.countAtStore(ctx, m)
 		} else {
 			c.countInNote(ctx, m)
@@ -133,8 +138,8 @@ func (q *Query) beginStep(ctx actor.Context, obstacle error) {
 	if q.timer != nil {
 		q.timer.Stop()
 	}
-	if q.obstacle = obstacle; q.Patience > 0 {
-		q.timer = ctx.After(q.Patience, isLate{q})
+	if q.obstacle = obstacle; q.patience > 0 {
+		q.timer = ctx.After(q.patience, isLate{q})
 	}
 }
 

@@ -105,7 +105,7 @@ func (c *counter) joinRound(ctx actor.Context, q *Query) {
 		q.fail(ctx, cmp.Or(view.LastErr, errNoSession))
 	case r == nil:
 		c.startRound(ctx, q)
-	case q.Patience > 0 && ctx.Now().Sub(r.stepBegan) >= q.Patience:
+	case q.patience > 0 && ctx.Now().Sub(r.stepBegan) >= q.patience:
 		q.fail(ctx, r.obstacle)
 	default:
 		q.obstacle = r.obstacle
