@@ -31,24 +31,22 @@ func ParseTallyKey(key string) (rateName string, period time.Duration, ok bool) 
 type RateNote struct {
 	// PaidAt is when the key has regained all its calls. A note of v0.18 has nothing else.
 	PaidAt  int64
-	Periods []RatePeriod
+	Periods []RatePeriod // in no particular order
 }
 
 // RatePeriod has the calls of a key for the limit with one period.
 type RatePeriod struct {
-	Period time.Duration
-	Used   int64
-	Since  int64 // the key has been regaining them from then on
-	Until  int64 // they are forgotten then
+	Period time.Duration // of the limit
+	Used   int64         // the calls that the key has used
+	Since  int64         // the key has been regaining them from then on
+	Until  int64         // they are forgotten then
 }
-
-const periodFormat = "%d:%d:%d:%d"
 
 // Text returns the text of the note.
 func (n RateNote) Text() string {
 	text := ratePrefix + strconv.FormatInt(n.PaidAt, 10)
 	for _, p := range n.Periods {
-		text += fmt.Sprintf(" "+periodFormat, p.Period, p.Used, p.Since, p.Until)
+		text += fmt.Sprintf(" %d:%d:%d:%d", p.Period, p.Used, p.Since, p.Until)
 	}
 	return text
 }
@@ -58,13 +56,26 @@ func ParseRate(text string) (n RateNote, ok bool) {
 	fields, ok := strings.CutPrefix(text, ratePrefix)
 	words := strings.Split(fields, " ")
 	for _, word := range words[1:] {
-		var p RatePeriod
-		_, err := fmt.Sscanf(word, periodFormat, &p.Period, &p.Used, &p.Since, &p.Until)
-		if err == nil && min(p.Used, p.Since, p.Until) >= 0 {
+		if p, ok := parseRatePeriod(word); ok {
 			n.Periods = append(n.Periods, p)
 		}
 	}
 	var err error
 	n.PaidAt, err = strconv.ParseInt(words[0], 10, 64)
 	return n, ok && err == nil && n.PaidAt >= 0
+}
+
+func parseRatePeriod(word string) (RatePeriod, bool) {
+	var numbers []int64
+	for field := range strings.SplitSeq(word, ":") {
+		n, err := strconv.ParseInt(field, 10, 64)
+		if err != nil {
+			return RatePeriod{}, false
+		}
+		numbers = append(numbers, n)
+	}
+	if len(numbers) < 4 || min(numbers[1], numbers[2], numbers[3]) < 0 {
+		return RatePeriod{}, false
+	}
+	return RatePeriod{time.Duration(numbers[0]), numbers[1], numbers[2], numbers[3]}, true
 }

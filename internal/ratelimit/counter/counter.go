@@ -50,10 +50,10 @@ type Query struct {
 	isAnswered bool
 }
 
-// Withdraw ends a query with [ErrWithdrawn], unless the store may have counted it already.
+// Withdraw ends Query with [ErrWithdrawn], unless the store may have counted it already.
 type Withdraw struct{ Query *Query }
 
-// Answer answers Query. After an error, the calls may have been counted.
+// Answer answers Query. If Err is not nil, the calls may have been counted.
 type Answer struct {
 	Query *Query
 	Err   error
