@@ -43,7 +43,8 @@ func TestABlockedLogStopsNoCommand(t *testing.T) {
 			t.Parallel()
 			w := newTestEnv(t)
 			w.writeFile("script", `[ -z "$1" ] || seq 30000 >&2; echo >>runs; sleep 600 & exit 3`)
-			w.writeFile("crontab", "HOME="+w.home+"\n@every 1s seq 30000; echo >>runs\n")
+			// Only two runs are loud. On a busy machine, they would begin faster than they end.
+			w.writeFile("crontab", "HOME="+w.home+"\n@every 1s mkdir first || mkdir second || exit 0; seq 30000; echo >>runs\n")
 			w.fillLog()
 			p := w.startCommand(exec.Command("sh", "-c", `exec "$0" --log-level debug `+line+` >log 2>&1`, binary))
 			w.waitFor("the runs", func() bool { return strings.Count(w.contentOf("runs"), "\n") >= want.runs })
