@@ -79,6 +79,7 @@ type faultyStore struct {
 	blocks        bool          // in Receive, for an AcquireRequest
 	acquiresFirst bool          // in Exchange
 	extendedHooks
+	countHooks
 
 	open         func(ctx context.Context, lease time.Duration, label string) (backend.Grant, error)
 	renew        func(ctx context.Context, session string, known uint64, full bool) (backend.Renewal, error)
@@ -181,5 +182,5 @@ func (d *faultyStore) currentToken(name string) uint64 {
 const shortPatience = 300 * time.Millisecond
 
 func faults() []fault {
-	return slices.Concat(sessionFaults(), leaseFaults(), queueFaults(), inspectFaults(), callFaults(), watchFaults(), restartFaults(), noteFaults(), extendedFaults(), takeFaults(), busyFaults(), clockFaults())
+	return slices.Concat(sessionFaults(), leaseFaults(), queueFaults(), inspectFaults(), callFaults(), watchFaults(), restartFaults(), noteFaults(), extendedFaults(), takeFaults(), busyFaults(), clockFaults(), countFaults())
 }
