@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 )
 
@@ -15,17 +16,17 @@ var exceptions = []exception{
 	// With retries, it repeats that tick, in each partition of a group.
 	{
 		entry: "A job continues after its store has come back empty",
-		score: "ticks and keys with two runs", with: "Kind:empty restart", plus: 4,
+		score: "ticks and keys with two runs", with: "Option:Reliable.*Kind:empty restart", plus: 4,
 	},
 	// Until the session has ended, each of three callers asks a silent store twice, and waits for 5 s.
-	{entry: "Limiters in an outage", score: "seconds that requests wait", with: "Call:Allow", plus: 30},
+	{entry: "Limiters in an outage", score: "seconds that requests wait", with: "Call:Allow.*Fault:hangs", plus: 30},
 }
 
 // exception lets one score grow by a part of its old value, and by a fixed amount.
 type exception struct {
 	entry         string // a heading in the section "Unreleased" of CHANGELOG.md
 	score         string
-	with          string // if not empty, it applies only to stories that have a part with this text
+	with          string // a regular expression: it applies only to stories whose parts, in one line, match
 	percent, plus float64
 }
 
@@ -44,7 +45,7 @@ func checkExceptions(all []exception, changelog string) error {
 // allowance returns by how much the exceptions let a score grow in a story with those parts.
 func allowance(all []exception, old score, parts []string) (growth float64) {
 	for _, e := range all {
-		if e.score == old.Name && strings.Contains(strings.Join(parts, "\n"), e.with) {
+		if e.score == old.Name && regexp.MustCompile(e.with).MatchString(strings.Join(parts, " ")) {
 			growth += old.Value*e.percent/100 + e.plus
 		}
 	}

@@ -62,8 +62,8 @@ func TestVerdicts(t *testing.T) {
 		{"a little worse everywhere", constant(103), nil, "0      0  WORSE in sum"},
 		{"hardly worse everywhere", constant(101), nil, "0      0  ok"},
 		{"within an exception", constant(150), []exception{{score: "delay", percent: 20, plus: 30}}, "ok, with an exception"},
-		{"with the part of an exception", constant(150), []exception{{score: "delay", with: "crash", plus: 50}}, "ok, with an exception"},
-		{"without that part", constant(150), []exception{{score: "delay", with: "restore", plus: 50}}, "WORSE in sum"},
+		{"with the parts of an exception", constant(150), []exception{{score: "delay", with: "job.*pause", plus: 50}}, "ok, with an exception"},
+		{"without one of them", constant(150), []exception{{score: "delay", with: "job.*restore", plus: 50}}, "WORSE in sum"},
 		{"beyond an exception", constant(150), []exception{{score: "delay", plus: 30}}, "WORSE in sum"},
 	} {
 		out, err := compareFakes(constant(100), c.new, c.exceptions...)
