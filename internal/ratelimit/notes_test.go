@@ -195,3 +195,15 @@ func TestCopyKeepsTheResetOfAnOldQuota(t *testing.T) {
 		wantBurst(t, target.open(t, 0).Limiter("mail", 24, day, 24), "key", 24)
 	})
 }
+
+func TestFirstCallAddsToAnOldQuotaWhateverItsWeight(t *testing.T) {
+	for weight, remaining := range map[int]int{3: 11, 10: 4, 14: 0, 15: 14} {
+		virtual(t, func(t *testing.T, s *server) {
+			s.writeOldNote(t, 10*time.Hour)
+			quota, err := s.open(t, 0).Limiter("mail", 24, day, 24).AllowN(t.Context(), "key", weight)
+			if quota.Remaining != remaining || errors.Is(err, simba.ErrRateLimited) != (weight > 14) {
+				t.Errorf("%d calls after 10: got %+v, %v; want %d remaining", weight, quota, err, remaining)
+			}
+		})
+	}
+}

@@ -15,20 +15,23 @@ func (q *Query) isQuota() bool { return time.Duration(q.Burst)*q.Count.Step > ti
 // markPeriod returns the period of the key that marks a limit as inherited. A copy carries it along.
 func markPeriod(period time.Duration) time.Duration { return -period }
 
-// inherit answers a query with the store's result, unless the key's note has more calls. It then raises
-// the store's count to that number, and carries the query out again. Processes may do that at the same
-// time.
+// inherit answers a query with the store's result, unless the key's note has more calls than the store
+// had before. It then sets the store's count to that number, and carries the query out again. Processes
+// may do that at the same time; a call that meets the end of that in a different one may go uncounted.
 //
 // The note stays, because a write would need its lease. Instead a second key says that it has been
 // inherited, or it would undo each reset.
 func (c *counter) inherit(ctx actor.Context, q *Query, first Answer, stored backend.NoteEntry) {
 	old := c.read(stored).tally(q)
-	if old.Used <= first.Used {
+	if old.Used <= first.Used-max(0, first.Counted) {
 		q.answer(ctx, first)
 		return
 	}
 	key := job.TallyKey(q.Name, q.Period)
-	raise := backend.Count{Key: key, Calls: old.Used, Size: 1, Step: q.Count.Step, Burst: old.Used}
+	set := backend.Count{Key: key, Calls: old.Used, Size: 1, Step: q.Count.Step, Burst: old.Used}
+	if first.Used > old.Used { // by calls of this query
+		set.Calls, set.Burst = old.Used-first.Used, backend.MaxCount
+	}
 	mark := backend.Count{Key: job.TallyKey(q.Name, markPeriod(q.Period)), Calls: 1, Size: 1, Step: old.Left, Burst: 1}
 	look := backend.Count{Key: mark.Key, Size: 1, Step: backend.MaxNoteLifetime, Burst: 1} // so the mark lasts until it is forgotten
 	again := q.Count
@@ -37,7 +40,7 @@ func (c *counter) inherit(ctx actor.Context, q *Query, first Answer, stored back
 		if a.Used > 0 {
 			q.answer(ctx, first)
 		} else {
-			c.countInOrder(ctx, q, raise, mark, again)
+			c.countInOrder(ctx, q, set, mark, again)
 		}
 	}})
 }
