@@ -119,7 +119,8 @@ type CountingStore interface {
 	Count(ctx context.Context, counts []Count) ([]CountResult, error)
 	// ListTallies returns a page of keys, in no particular order, so that they can be copied. It omits
 	// those that the store has forgotten. cursor is empty for the first page, and otherwise
-	// [TallyPage.Next]. It needs only read permission.
+	// [TallyPage.Next]. It needs only read permission. The error matches [ErrNoCounts] only if the store
+	// cannot have any key, because a copy then goes on without them.
 	ListTallies(ctx context.Context, cursor string) (TallyPage, error)
 }
 

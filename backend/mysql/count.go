@@ -109,7 +109,7 @@ func (s *Store) ListTallies(ctx context.Context, cursor string) (backend.TallyPa
 	}
 	var page sqlstore.TallyPage
 	if err := s.query(ctx, s.mainPool, scanRows(page.Scan), placeholders.Replace(listTalliesSQL), cursor, backend.MaxBatch); err != nil {
-		if cannotCount(err) {
+		if errors.Is(err, ErrNoSchema) {
 			err = sqlstore.NoCounts(err)
 		}
 		return backend.TallyPage{}, err
@@ -124,10 +124,8 @@ func (s *Store) sweepTallies(ctx context.Context) (more bool, err error) {
 	}
 	err = s.query(ctx, s.mainPool, func(_ int, row sqlstore.Row) error { return row.Scan(&more) },
 		"CALL simba_rate_tally_sweep(?)", backend.MaxBatch)
-	if cannotCount(err) {
+	if errors.Is(err, ErrPrivilege) || errors.Is(err, ErrNoSchema) {
 		return false, nil
 	}
 	return more && err == nil, err
 }
-
-func cannotCount(err error) bool { return errors.Is(err, ErrPrivilege) || errors.Is(err, ErrNoSchema) }

@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -216,5 +217,14 @@ func TestCountWithoutPrivileges(t *testing.T) {
 	warnings := openStore(t, app).wantNoCounts()
 	if len(warnings) != 1 || !strings.Contains((<-warnings).Text, "EXECUTE") {
 		t.Error("want one warning that names the privilege")
+	}
+}
+
+// A copy would otherwise lack the keys that other users have counted.
+func TestListOfTalliesNeedsItsPrivilege(t *testing.T) {
+	t.Parallel()
+	s := openStore(t, newUser(t, newDatabase(t, server.For(t)), "SELECT ON simba_version", "EXECUTE ON *"))
+	if _, err := s.ListTallies(s.Ctx, ""); !errors.Is(err, ErrPrivilege) || errors.Is(err, backend.ErrNoCounts) {
+		t.Errorf("got %v, want only ErrPrivilege", err)
 	}
 }

@@ -91,7 +91,7 @@ func (s *Store) ListTallies(ctx context.Context, cursor string) (backend.TallyPa
 	var page sqlstore.TallyPage
 	sql := s.options.expand(listTallies) + s.primaryClause() + " ORDER BY key"
 	if _, err := s.query(ctx, s.mainPool, page.Scan, sql, validText(cursor), backend.MaxBatch); err != nil {
-		if cannotCount(err) {
+		if errors.Is(err, ErrNoSchema) {
 			err = sqlstore.NoCounts(err)
 		}
 		return backend.TallyPage{}, err
@@ -105,13 +105,11 @@ func (s *Store) sweepTallies(ctx context.Context) (more bool, err error) {
 		return false, nil
 	}
 	err = s.call(ctx, s.mainPool, func(row sqlstore.Row) error { return row.Scan(&more) }, "rate_tally_sweep($1)", sweepBatch)
-	if cannotCount(err) {
+	if errors.Is(err, ErrPrivilege) || errors.Is(err, ErrNoSchema) {
 		return false, nil
 	}
 	return more && err == nil, err
 }
-
-func cannotCount(err error) bool { return errors.Is(err, ErrPrivilege) || errors.Is(err, ErrNoSchema) }
 
 // missingCountGrants has a row if the user lacks privileges on the table rate_tally.
 const missingCountGrants = `SELECT string_agg(p, ', ') || ' ON ' || format('%I.%I', n.nspname, c.relname)

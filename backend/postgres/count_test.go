@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -230,6 +231,10 @@ func TestCountWithoutPrivileges(t *testing.T) {
 	}
 	if page, err := s.ListTallies(s.Ctx, ""); len(page.Tallies) != 1 {
 		t.Errorf("got the list %+v and the error %v", page, err)
+	}
+	admin.MustExec(o.expand("REVOKE SELECT ON {{schema}}.rate_tally FROM {{schema}}"))
+	if _, err := s.ListTallies(s.Ctx, ""); !errors.Is(err, ErrPrivilege) || errors.Is(err, backend.ErrNoCounts) { // a copy would lack the key
+		t.Errorf("ListTallies without SELECT returned %v", err)
 	}
 	_, grants, _ := strings.Cut((<-warnings).Text, "; ")
 	admin.MustExec(strings.ReplaceAll(grants, "<user>", o.Schema))

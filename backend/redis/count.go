@@ -31,17 +31,6 @@ func (s *Store) countPrefix() string { return s.key("count:") }
 // Count implements [backend.CountingStore] with one script. The error matches [backend.ErrNoCounts]
 // if the user may not run MGET and SET.
 func (s *Store) Count(ctx context.Context, counts []backend.Count) ([]backend.CountResult, error) {
-	results, err := s.count(ctx, counts)
-	if errors.Is(err, backend.ErrNoCounts) && !s.server.refusedCounts.Swap(true) {
-		backend.Warn(ctx, backend.StoreWarning{
-			Cause: "permissions",
-			Text:  "Redis does not let this user count calls, so rate limits use leases, which are slower: " + countAdvice,
-		})
-	}
-	return results, err
-}
-
-func (s *Store) count(ctx context.Context, counts []backend.Count) ([]backend.CountResult, error) {
 	c := call{script: countScript, keys: make([]string, len(counts)), mayRepeat: true, anyMaster: true}
 	prefix, packed := s.countPrefix(), make([]byte, 0, len(counts)*countSize)
 	for i, count := range counts {
@@ -53,6 +42,12 @@ func (s *Store) count(ctx context.Context, counts []backend.Count) ([]backend.Co
 	c.args = []any{packed}
 	answer, err := s.do(ctx, c)
 	if errors.Is(err, ErrPermission) && !strings.Contains(err.Error(), "'wait'") { // WAIT follows the writes
+		if !s.server.refusedCounts.Swap(true) {
+			backend.Warn(ctx, backend.StoreWarning{
+				Cause: "permissions",
+				Text:  "Redis does not let this user count calls, so rate limits use leases, which are slower: " + countAdvice,
+			})
+		}
 		return nil, backend.NewError(backend.ErrNoCounts, err.Error()+"; "+countAdvice)
 	}
 	if err != nil {
@@ -72,7 +67,7 @@ func (s *Store) ListTallies(ctx context.Context, cursor string) (page backend.Ta
 	prefix := s.countPrefix()
 	answer, err := s.do(ctx, call{script: listTalliesScript, args: []any{cmp.Or(cursor, "0"), prefix + "*", backend.MaxBatch}})
 	if errors.Is(err, ErrPermission) {
-		return page, s.explainRefusedList(ctx, err)
+		return page, fmt.Errorf("%w; to list the keys of rate limits, add +scan +mget to the ACL of the user", err)
 	}
 	if err != nil {
 		return page, err
@@ -98,15 +93,6 @@ func (s *Store) ListTallies(ctx context.Context, cursor string) (page backend.Ta
 		page.Next = next
 	}
 	return page, nil
-}
-
-// explainRefusedList returns [backend.ErrNoCounts] only if the user may not count either. Otherwise
-// a copy would silently lack the tallies.
-func (s *Store) explainRefusedList(ctx context.Context, refusal error) error {
-	if _, err := s.count(ctx, []backend.Count{{Size: 1, Step: 1}}); errors.Is(err, backend.ErrNoCounts) {
-		return err
-	}
-	return fmt.Errorf("%w; to list the keys of rate limits, add +scan to the ACL of the user", refusal)
 }
 
 // parseTally returns the tally in a value at the time now, in microseconds. It returns false if the

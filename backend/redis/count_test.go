@@ -149,7 +149,7 @@ func TestPermissionsForCounts(t *testing.T) {
 	if len(warnings) != 1 || !strings.Contains((<-warnings).Text, "+mget +set") {
 		t.Error("want one warning that names the commands")
 	}
-	if _, err := old.ListTallies(ctx, ""); !errors.Is(err, backend.ErrNoCounts) {
+	if _, err := old.ListTallies(ctx, ""); !errors.Is(err, ErrPermission) || errors.Is(err, backend.ErrNoCounts) { // other users may count
 		t.Errorf("ListTallies with the rules of v0.18 returned %v", err)
 	}
 	old.MustAcquire(old.OpenSession(waitLimit), "name")

@@ -12,6 +12,9 @@ const RateInfix = ":simba.rate."
 
 const ratePrefix = "rate "
 
+// UnknownPeriod is the period of the calls in a note of v0.18, which has only a time.
+const UnknownPeriod = 0
+
 // RateName returns the lease whose note has the calls of a key of a limiter.
 func RateName(name, key string) string { return derive(name, "rate."+HexDigest(key)) }
 
@@ -29,7 +32,7 @@ func ParseTallyKey(key string) (rateName string, period time.Duration, ok bool) 
 
 // RateNote is the note of a [RateName]. Its times are in nanoseconds since 1970.
 type RateNote struct {
-	// PaidAt is when the key has regained all its calls. A note of v0.18 has nothing else.
+	// PaidAt is when the key has regained all its calls.
 	PaidAt  int64
 	Periods []RatePeriod // in no particular order
 }
@@ -61,7 +64,9 @@ func ParseRate(text string) (n RateNote, ok bool) {
 		}
 	}
 	var err error
-	n.PaidAt, err = strconv.ParseInt(words[0], 10, 64)
+	if n.PaidAt, err = strconv.ParseInt(words[0], 10, 64); len(n.Periods) == 0 {
+		n.Periods = []RatePeriod{{Period: UnknownPeriod, Until: n.PaidAt}}
+	}
 	return n, ok && err == nil && n.PaidAt >= 0
 }
 

@@ -59,6 +59,21 @@ func quotasIn(page backend.TallyPage) (queries []*counter.Query) {
 	return queries
 }
 
+// targetHasQuotas reports whether the target's note of a limiter has all calls of the source's. It has
+// more if an earlier copy has added the source's counts to it.
+func (p recordPair) targetHasQuotas() bool {
+	source, isSourceValid := job.ParseRate(p.source.Note.Text)
+	target, isTargetValid := job.ParseRate(p.target.Note.Text)
+	now := time.Now().UnixNano()
+	for _, want := range source.Periods {
+		covers := func(got job.RatePeriod) bool { return got.Period == want.Period && got.Until >= want.Until }
+		if want.Until > now && !slices.ContainsFunc(target.Periods, covers) {
+			return false
+		}
+	}
+	return isSourceValid && isTargetValid
+}
+
 // hasQuotas reports whether the source has keys to copy.
 func (c *copier) hasQuotas(ctx context.Context) (bool, error) {
 	found := errors.New("a key")

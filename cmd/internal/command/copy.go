@@ -31,7 +31,8 @@ import (
 
 const copyHelp = `Copy all job records from the store to a different one, of any kind: completed
 keys with the rest of their lifetimes, checkpoints, ticks, waiting retries,
-pauses, requests, sets and crontabs. A new SQLite file as the target is a backup.
+pauses, requests, sets, crontabs and the calls that rate limits have counted. A
+new SQLite file as the target is a backup.
 
 Stop all processes that use the store, and run simba migrate for the target
 first. simba copy changes no record of the source, and reads the result back. It

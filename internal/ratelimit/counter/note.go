@@ -16,8 +16,6 @@ const (
 	noteMargin = time.Minute
 	// maxPeriods fit into one note.
 	maxPeriods = 12
-	// unknownPeriod is that of a note of v0.18, which has only a time.
-	unknownPeriod = 0
 	// maxSkew is the difference between wall clocks that causes no warning.
 	maxSkew = 250 * time.Millisecond
 )
@@ -40,9 +38,6 @@ func (c *counter) read(entry backend.NoteEntry) note {
 	if !ok {
 		return note{wall: c.Wall()}
 	}
-	if len(parsed.Periods) == 0 {
-		parsed.Periods = []job.RatePeriod{{Period: unknownPeriod, Until: parsed.PaidAt}}
-	}
 	return note{parsed, true, c.Wall(), entry.Remaining}
 }
 
@@ -57,7 +52,7 @@ func (n note) find(period time.Duration) (job.RatePeriod, bool) {
 
 // oldDebt returns the time that v0.18 has stored, if the query's limit may be the one that has written it.
 func (n note) oldDebt(q *Query) time.Duration {
-	p, ok := n.find(unknownPeriod)
+	p, ok := n.find(job.UnknownPeriod)
 	_, isInherited := n.find(markPeriod(q.Period))
 	debt := min(time.Duration(p.Until-n.wall), n.remaining)
 	if !ok || isInherited || q.Burst == 0 || debt > time.Duration(q.Burst+1)*q.Count.Step+noteMargin {
@@ -92,7 +87,7 @@ var errPeriods = fmt.Errorf("simba: on this store, a key can have at most %d lim
 func (n *note) set(q *Query, t backend.Tally) bool {
 	period, hasOldDebt := q.Period, n.oldDebt(q) > 0
 	n.Periods = slices.DeleteFunc(n.Periods, func(p job.RatePeriod) bool {
-		return p.Period == period || p.Period == unknownPeriod && hasOldDebt || p.Until <= n.wall
+		return p.Period == period || p.Period == job.UnknownPeriod && hasOldDebt || p.Until <= n.wall
 	})
 	if len(n.Periods) >= maxPeriods {
 		return false
