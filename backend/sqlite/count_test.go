@@ -98,6 +98,7 @@ func TestCountsInUnmigratedFile(t *testing.T) {
 	s.expectErr(err, backend.ErrNoCounts)
 	_, err = s.ListTallies(s.Ctx, "")
 	s.expectErr(err, backend.ErrNoCounts)
+	s.WantFinding("limits", backend.Warning)
 
 	s.mustWrite(s.OpenSession(time.Hour), "a", backend.NoteWrite{Note: backend.Note{Version: 1, Text: "x"}, Lifetime: time.Minute})
 	c.advance(time.Minute)

@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/simba-go/simba/backend"
+	"github.com/simba-go/simba/backend/internal/sqlstore"
 )
 
 var _ backend.Diagnoser = (*Store)(nil)
@@ -15,7 +16,7 @@ var _ backend.Diagnoser = (*Store)(nil)
 const maxWAL = 64 << 20
 
 // Diagnose implements [backend.Diagnoser].
-func (s *Store) Diagnose(context.Context) ([]backend.Finding, error) {
+func (s *Store) Diagnose(ctx context.Context) ([]backend.Finding, error) {
 	findings := []backend.Finding{
 		s.fileFinding(),
 		crashFinding,
@@ -23,6 +24,9 @@ func (s *Store) Diagnose(context.Context) ([]backend.Finding, error) {
 	}
 	if errors.Is(s.readOnly, ErrFull) {
 		findings = append(findings, backend.Finding{Check: "space", Status: backend.Problem, Text: ErrFull.Error(), Advice: "free some space"})
+	}
+	if _, err := s.ListTallies(ctx, ""); errors.Is(err, backend.ErrNoCounts) {
+		findings = append(findings, sqlstore.CountFindings(true, nil)...)
 	}
 	info, err := os.Stat(s.path + "-wal")
 	if err != nil && s.readOnly != nil { // no process has the file open

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"time"
 
@@ -117,7 +118,7 @@ func (a *app) rate(ctx context.Context, name string, f *rateFlags) error {
 		return errPrivate
 	}
 	limiter := c.Limiter(name, f.calls, time.Duration(f.per), f.burst)
-	switch err := outlastWithholding(ctx, func() error { return f.use(ctx, c, limiter) }); {
+	switch err := outlastWithholding(ctx, func() error { return f.use(ctx, c, limiter, a.global.logger()) }); {
 	case err == nil:
 		return nil
 	case errors.Is(err, simba.ErrRateLimited):
@@ -130,10 +131,10 @@ func (a *app) rate(ctx context.Context, name string, f *rateFlags) error {
 }
 
 // use does with the key what the flags ask for.
-func (f *rateFlags) use(ctx context.Context, c *connection, limiter *simba.Limiter) error {
+func (f *rateFlags) use(ctx context.Context, c *connection, limiter *simba.Limiter, log *slog.Logger) error {
 	switch {
 	case f.reset:
-		return limiter.Reset(ctx, f.key)
+		return f.resetKey(ctx, limiter, log)
 	case f.show:
 		quota, err := limiter.AllowN(ctx, f.key, 0)
 		if err != nil {
@@ -142,6 +143,14 @@ func (f *rateFlags) use(ctx context.Context, c *connection, limiter *simba.Limit
 		return f.print(quota)
 	}
 	return f.takeTurn(ctx, c, limiter)
+}
+
+// resetKey warns if there is nothing to reset, because a wrong name, key or period has no other sign.
+func (f *rateFlags) resetKey(ctx context.Context, limiter *simba.Limiter, log *slog.Logger) error {
+	if quota, err := limiter.AllowN(ctx, f.key, 0); err == nil && quota.ResetAfter == 0 {
+		log.Warn("simba: the key has its whole burst already; if it is blocked, check the name, --key and --per")
+	}
+	return limiter.Reset(ctx, f.key)
 }
 
 type quotaJSON struct {

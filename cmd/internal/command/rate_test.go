@@ -47,7 +47,11 @@ func TestRateWeighsShowsAndResetsAKey(t *testing.T) {
 	if got := w.mustRun(args("--show")...); !strings.HasPrefix(got, "3 of 10 calls left, and all again in ") {
 		t.Errorf("--show prints %q", got)
 	}
-	w.mustRun(args("--reset")...)
+	for _, per := range []string{"1h", "1d"} {
+		if code, _, stderr := w.run(args("--reset", "--per", per)...); code != 0 || strings.Contains(stderr, "whole burst already") != (per == "1h") {
+			t.Errorf("--reset --per %s: got %d and %q", per, code, stderr)
+		}
+	}
 	if got := w.mustRun(args("--show", "--json")...); got != `{"remaining":10,"reset_after_seconds":0}`+"\n" {
 		t.Errorf("after the reset, --show --json prints %q", got)
 	}
