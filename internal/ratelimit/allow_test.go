@@ -164,7 +164,15 @@ func TestCallersThatComeBackStayTogether(t *testing.T) {
 
 func TestManyKeysShareFewRequests(t *testing.T) {
 	counting(t, func(t *testing.T, s *server) {
-		c, began := s.open(t, 10*ms), time.Now()
+		c, mayAnswer := s.open(t, 0), make(chan struct{})
+		var requests atomic.Int64
+		s.hook.Store(new(teststore.Before(func(_ context.Context, call *teststore.Call) error {
+			if call.Method == "Count" {
+				requests.Add(1)
+				<-mayAnswer
+			}
+			return nil
+		})))
 		var callers sync.WaitGroup
 		for i := range 5000 {
 			callers.Go(func() { // both limiters have the same keys at the store
@@ -174,8 +182,14 @@ func TestManyKeysShareFewRequests(t *testing.T) {
 				}
 			})
 		}
+		synctest.Wait()
+		inFlight := requests.Load()
+		close(mayAnswer)
 		callers.Wait()
-		wantTime(t, "5,000 calls", time.Since(began), 10*ms, 100*ms)
+		// A batch has each key once, so it may be only half full.
+		if rest := requests.Load() - inFlight; inFlight > 4 || rest > 2*5000/backend.MaxBatch+2 {
+			t.Errorf("%d requests were in flight together, and %d have followed", inFlight, rest)
+		}
 	})
 }
 

@@ -128,11 +128,14 @@ func (s *Simulation) limit(cl *sim.Client, orLocal, waits bool, within time.Dura
 func (s *Simulation) countCalls(cl *sim.Client, calls int64) {
 	l, now := s.limiter, s.Now()
 	l.paidAt = max(l.paidAt, now).Add(time.Duration(calls) * l.step)
-	excused := time.Duration(s.StalledReturns) * l.step
+	most := time.Duration(l.burst)*l.step + lateness
 	if l.hasWeights { // the clocks also drift while the key regains the further calls of a turn
-		excused += (maxWeight - 1) * l.step / 20
+		most += (maxWeight - 1) * l.step / 20
 	}
-	if debt := l.paidAt.Sub(now); debt > time.Duration(l.burst)*l.step+lateness+excused {
+	for ; s.StalledReturns > 0 && l.paidAt.Sub(now) > most; s.StalledReturns-- {
+		l.paidAt = l.paidAt.Add(-l.step)
+	}
+	if debt := l.paidAt.Sub(now); debt > most {
 		s.Violate(sim.RateHolds, "%s passes a call that raises the debt to %v, with a burst of %d and one call in %v", cl, debt, l.burst, l.step)
 	}
 }
