@@ -35,6 +35,7 @@ func TestMeasurements(t *testing.T) {
 			"fleetonce3": simba, "fleetlocks3": simba, "fleetidle3": simba,
 			"ratehot": limiters, "ratenew": limiters, "ratekeys": limiters,
 		},
+		"cluster": {"ratenew": limiters},
 		// These mostly wait, so a second server saves time.
 		"redis takeover": {"unlock": locks, "killed": locks, "cutoff": locks, "crash": simba},
 	}

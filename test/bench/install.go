@@ -13,6 +13,7 @@ import (
 // serverPrograms has the installer's arguments for the server of each store. Go builds the others.
 var serverPrograms = map[string][]string{
 	"redis":      {"redis-server"},
+	"cluster":    {"redis-server"},
 	"postgres":   {"postgres"},
 	"pgbouncer":  {"postgres", "pgbouncer"},
 	"mariadb":    {"mariadbd"},

@@ -71,7 +71,7 @@ const fleetRuns = "fleetonce3,fleetonce20,fleetonce100,fleetlocks3,fleetlocks20,
 const requestRuns = "reqlocks,reqhot,reqread,reqmixed,reqfull,reqover,reqpermits,reqpermits600"
 
 // rateRuns are the measurements for which the name rates stands.
-const rateRuns = "ratehot,ratehot1000,rateopen,ratenew,rateusers,ratekeys"
+const rateRuns = "ratehot,ratehot1000,rateopen,ratenew,rateusers,ratequotas,ratekeys"
 
 func main() {
 	runOwner()
@@ -252,7 +252,7 @@ func interleave(ctx context.Context, c config, s *store, m measurement) (medians
 		rounds = min(rounds, m.rounds)
 	}
 	libraries := slices.DeleteFunc(m.of(s), func(l library) bool {
-		return c.peers != nil && l.name != s.libraries[0].name && !slices.Contains(c.peers, l.name)
+		return c.peers != nil && l.name != m.of(s)[0].name && !slices.Contains(c.peers, l.name)
 	})
 	turns := make([][]figures, len(libraries))
 	hangs := make([]bool, len(libraries))

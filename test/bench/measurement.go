@@ -58,6 +58,7 @@ var measurements = map[string]measurement{
 	"rateopen":    rateLoad{rate{1_000_000, time.Second, 1_000_000}, 4, false}.measurement(),
 	"ratenew":     rateLoad{rate{100, time.Second, 20}, 1, true}.measurement(),
 	"rateusers":   rateLoad{rate{100, time.Second, 20}, 32, true}.measurement(),
+	"ratequotas":  rateLoad{rate{1000, 24 * time.Hour, 1000}, 32, true}.measurement(),
 	"ratekeys":    {run: manyRateKeys, limiters: true, clients: 1, rounds: 1},
 
 	"fleetonce3":    fleet{3, completeKey}.measurement(),

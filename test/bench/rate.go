@@ -114,7 +114,7 @@ func limiterOn[S closableStore](open func(ctx context.Context, url string) (S, e
 	}}
 }
 
-func withRedisRate(c *goredis.Client, o options) lockFunc {
+func withRedisRate(c goredis.UniversalClient, o options) lockFunc {
 	limiter, limit := redis_rate.NewLimiter(c), redis_rate.Limit{Rate: o.rate.n, Period: o.rate.per, Burst: o.rate.burst}
 	return func(ctx context.Context, key string) (func(context.Context) error, error) {
 		result, err := limiter.Allow(ctx, key, limit)

@@ -29,6 +29,7 @@ func startRedis(c config) (*store, error) {
 		return nil, err
 	}
 	control := goredis.NewClient(&goredis.Options{Addr: server.Addr})
+	rateOnServer := func(c *goredis.Client, o options) lockFunc { return withRedisRate(c, o) }
 	return &store{
 		server:  server,
 		prepare: func(ctx context.Context) error { return migrateURL(ctx, server.URL) },
@@ -40,7 +41,7 @@ func startRedis(c config) (*store, error) {
 			onRedis("SET, DEL", false, withCommands),
 		},
 		once:       []library{onceOn(openRedis), onRedis("SET NX, SET", false, withSetNX)},
-		limiters:   []library{limiterOn(redis.Open), onRedis("redis_rate", false, withRedisRate)},
+		limiters:   []library{limiterOn(redis.Open), onRedis("redis_rate", false, rateOnServer)},
 		versions:   c.versions(),
 		semaphores: []library{{name: sortedSet}},
 		open:       func(ctx context.Context) (closableStore, error) { return openRedis(ctx, server.URL) },

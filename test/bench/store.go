@@ -21,6 +21,7 @@ var stores = map[string]func(config) (*store, error){
 	"memory":     startMemory,
 	"sqlite":     startSQLite,
 	"redis":      startRedis,
+	"cluster":    startRedisCluster,
 	"postgres":   startPostgres,
 	"pgbouncer":  startPgBouncer,
 	"mariadb":    startMariaDB,
