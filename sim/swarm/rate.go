@@ -47,7 +47,7 @@ var steps = []struct{ least, most time.Duration }{
 	{time.Second / 2, 5 * time.Second / 2},
 	{20 * time.Millisecond, 200 * time.Millisecond},
 	{lease, 3 * lease},
-	{time.Minute, 3 * time.Minute / 2},
+	{80 * time.Second, 90 * time.Second}, // three quarters of it exceed that minute
 }
 
 func (s *Simulation) drawLimiter() {
@@ -168,9 +168,12 @@ func (s *Simulation) checkWaitersGetTurns() {
 	}
 }
 
-// checkDebtLasts lets a new client use what is left of the burst shortly before the next turn. It
-// knows the debt only from the store.
+// checkDebtLasts uses up the key, and lets a new client ask for the burst shortly before the next turn.
+// It knows the debt only from the store.
 func (s *Simulation) checkDebtLasts() {
+	for range s.limiter.burst {
+		s.limit(s.Clients[0], false, false, noDeadline)
+	}
 	s.RunFor(s.limiter.step - s.upTo("time before the next turn", s.limiter.step/4))
 	cl := s.NewClient(fmt.Sprint("client-", len(s.Clients)), 0, 1)
 	s.checkSessionsOpen()
