@@ -8,6 +8,9 @@ import (
 )
 
 // ServeCounting is like [ServeExtended], but also answers [CountRequest].
+//
+// Use it also for a driver that wraps a store which counts. Otherwise the limiters of that driver use
+// notes, and count apart from those of processes that use the store directly.
 func ServeCounting(driver CountingStore) actor.Behavior {
 	s := newExtendedServer(driver)
 	s.counts = driver

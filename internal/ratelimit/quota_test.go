@@ -210,3 +210,13 @@ func TestSmallWaiterTakesOnlyItsPartOfALargeTurn(t *testing.T) {
 		wantQuota(t, api, 0, simba.Quota{ResetAfter: 10 * time.Second})
 	})
 }
+
+func TestRefusalWithoutTheStoreNamesNoTimeThatIsTooEarly(t *testing.T) {
+	counting(t, func(t *testing.T, s *server) {
+		mail := s.open(t, 100*ms).Limiter("mail", 1, time.Minute, 1)
+		turn := time.Now().Add(50*ms + time.Minute)
+		wantBurst(t, mail, "key", 1)
+		wait := retryAfter(t, mail.Allow(t.Context(), "key"))
+		wantTime(t, "RetryAfter beyond the turn", wait-time.Until(turn), 0, 100*ms)
+	})
+}

@@ -294,3 +294,19 @@ func TestWaitersUseAFastRateAtADistance(t *testing.T) {
 		}
 	})
 }
+
+func TestNewWaiterTakesASpareTurn(t *testing.T) {
+	virtual(t, func(t *testing.T, s *server) {
+		mail, leaving, other := s.open(t, 0).Limiter("mail", 1, 5*time.Second, 1), newTraffic(t), newTraffic(t)
+		must(t, mail.Allow(t.Context(), "key"))
+		leaving.add(mail.Wait, 0)
+		synctest.Wait()
+		other.add(s.open(t, 0).Limiter("mail", 1, 5*time.Second, 1).Wait, 0) // so the first turn cannot go back
+		synctest.Wait()
+		leaving.stop()
+		time.Sleep(4900 * ms)
+		took, err := timed(t.Context(), mail.Wait)
+		must(t, err)
+		wantTime(t, "the wait", took, 100*ms, 100*ms)
+	})
+}
