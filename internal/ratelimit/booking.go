@@ -79,7 +79,7 @@ func (k *keyState) advanceBooking(ctx actor.Context, now actor.Instant) actor.In
 func (k *keyState) planBooking(now actor.Instant, first *Take) (backend.Count, actor.Instant) {
 	l, step := k.limiter, k.Rate.step
 	most := max(1, int64(l.window()/step))
-	if k.bookedCalls > most/2 {
+	if k.bookedCalls > most/2 || k.hasShortTurn() {
 		return backend.Count{}, actor.MaxInstant
 	}
 	known := k.known.tallyAt(now, k.Rate)

@@ -310,3 +310,18 @@ func TestNewWaiterTakesASpareTurn(t *testing.T) {
 		wantTime(t, "the wait", took, 100*ms, 100*ms)
 	})
 }
+
+func TestLargeWaiterGetsItsTurnAfterSmallOnesHaveLeft(t *testing.T) {
+	virtual(t, func(t *testing.T, s *server) {
+		api, leaving, small := s.open(t, 0).Limiter("api", 20, time.Second, 10), newTraffic(t), newTraffic(t)
+		must(t, api.WaitN(t.Context(), "key", 10))
+		leaving.add(api.Wait, 0)
+		leaving.add(api.Wait, 0)
+		synctest.Wait()
+		time.AfterFunc(ms, func() { small.add(api.Wait, 0) })
+		time.AfterFunc(2*ms, func() { leaving.stop() })
+		took, err := timed(simba.WaitAtMost(t.Context(), time.Minute), func(ctx context.Context, key string) error { return api.WaitN(ctx, key, 10) })
+		must(t, err)
+		wantTime(t, "ten calls behind two lost turns", took, 500*ms, 600*ms)
+	})
+}

@@ -185,6 +185,13 @@ func (k *keyState) splitFirstTurn(calls int64) {
 	k.matchTurns()
 }
 
+// hasShortTurn reports whether the first waiter has inherited a turn that is too small. It books its own
+// once the turns have run out, so none may be added for smaller waiters: it would lose those too.
+func (k *keyState) hasShortTurn() bool {
+	w := front(&k.booked)
+	return w != nil && w.Calls > k.turns[0].calls
+}
+
 // hasDistantTurn reports whether a turn for several calls is further away than other turns can be.
 func (k *keyState) hasDistantTurn(now actor.Instant) bool {
 	return len(k.turns) > 0 && k.turns[len(k.turns)-1].at > now.Add(2*k.limiter.Params.Lease)
