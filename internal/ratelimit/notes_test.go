@@ -207,3 +207,26 @@ func TestFirstCallAddsToAnOldQuotaWhateverItsWeight(t *testing.T) {
 		})
 	}
 }
+
+func TestOldQuotaCountsWithASmallerBurst(t *testing.T) {
+	virtual(t, func(t *testing.T, s *server) {
+		s.writeOldNote(t, 20*time.Hour)
+		wantBurst(t, s.open(t, 0).Limiter("mail", 24, day, 10), "key", 0)
+	})
+}
+
+func TestUpgradeAndCopyKeepTheTimeOfADailyCall(t *testing.T) {
+	virtual(t, func(t *testing.T, target *server) {
+		source := &server{Server: teststore.NewServer(actor.NewGoClock()), counts: true}
+		source.writeOldNote(t, 3*time.Hour)
+		c := source.open(t, 0)
+		wantTime(t, "after the upgrade", wantBurst(t, c.Limiter("mail", 1, day, 1), "key", 0), 3*time.Hour, 3*time.Hour)
+		must(t, c.Close(t.Context()))
+		time.Sleep(time.Hour)
+		to := target.Connect(nil)
+		options := jobs.CopyOptions{Client: []simba.Option{quiet, simba.WithClock(actor.NewGoClock())}}
+		_, err := jobs.Copy(t.Context(), source.Memory, either(target, teststore.Counting(to), to), options)
+		must(t, err)
+		wantTime(t, "after the copy", wantBurst(t, target.open(t, 0).Limiter("mail", 1, day, 1), "key", 0), 119*time.Minute, 2*time.Hour)
+	})
+}

@@ -51,10 +51,8 @@ func quotasIn(page backend.TallyPage) (queries []*counter.Query) {
 			continue
 		}
 		step := max(1, (t.Elapsed+t.Left)/time.Duration(t.Used)) // too long after a refund, which errs on the safe side
-		used := max(1, t.After(0, step).Used)
-		queries = append(queries, &counter.Query{
-			Name: name, Period: period, Count: backend.Count{Calls: used, Size: 1, Step: step, Burst: used},
-		})
+		t.Used = max(1, t.After(0, step).Used)
+		queries = append(queries, &counter.Query{Name: name, Period: period, Count: counter.RaiseTo(t)})
 	}
 	return queries
 }

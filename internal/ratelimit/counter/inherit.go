@@ -28,10 +28,12 @@ func (c *counter) inherit(ctx actor.Context, q *Query, first Answer, stored back
 		return
 	}
 	key := job.TallyKey(q.Name, q.Period)
-	set := backend.Count{Key: key, Calls: old.Used, Size: 1, Step: q.Count.Step, Burst: old.Used}
-	if first.Used > old.Used { // by calls of this query
-		set.Calls, set.Burst = old.Used-first.Used, backend.MaxCount
+	var counts []backend.Count
+	if excess := first.Used - old.Used; excess >= 0 { // from this query; one more makes room for the next write
+		counts = append(counts, backend.Count{Key: key, Calls: -excess - 1, Size: 1, Step: q.Count.Step, Burst: backend.MaxCount})
 	}
+	raise := RaiseTo(old)
+	raise.Key = key
 	mark := backend.Count{Key: job.TallyKey(q.Name, markPeriod(q.Period)), Calls: 1, Size: 1, Step: old.Left, Burst: 1}
 	look := backend.Count{Key: mark.Key, Size: 1, Step: backend.MaxNoteLifetime, Burst: 1} // so the mark lasts until it is forgotten
 	again := q.Count
@@ -40,9 +42,15 @@ func (c *counter) inherit(ctx actor.Context, q *Query, first Answer, stored back
 		if a.Used > 0 {
 			q.answer(ctx, first)
 		} else {
-			c.countInOrder(ctx, q, set, mark, again)
+			c.countInOrder(ctx, q, append(counts, raise, mark, again)...)
 		}
 	}})
+}
+
+// RaiseTo returns the count that raises a key to the calls of t, which has some. No count can set the
+// part of a call that the key has regained, so its step lets the key be forgotten at the time of t.
+func RaiseTo(t backend.Tally) backend.Count {
+	return backend.Count{Calls: t.Used, Size: 1, Step: (t.Left-1)/time.Duration(t.Used) + 1, Burst: t.Used}
 }
 
 // countInOrder carries out one count after the other. The last one answers the query.

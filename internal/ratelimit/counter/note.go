@@ -55,7 +55,7 @@ func (n note) oldDebt(q *Query) time.Duration {
 	p, ok := n.find(job.UnknownPeriod)
 	_, isInherited := n.find(markPeriod(q.Period))
 	debt := min(time.Duration(p.Until-n.wall), n.remaining)
-	if !ok || isInherited || q.Burst == 0 || debt > time.Duration(q.Burst+1)*q.Count.Step+noteMargin {
+	if !ok || isInherited || q.Burst == 0 || debt > max(q.Period, time.Duration(q.Burst+1)*q.Count.Step)+noteMargin {
 		return 0
 	}
 	return debt
