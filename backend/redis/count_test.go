@@ -152,6 +152,7 @@ func TestPermissionsForCounts(t *testing.T) {
 	if _, err := old.ListTallies(ctx, ""); !errors.Is(err, ErrPermission) || errors.Is(err, backend.ErrNoCounts) { // other users may count
 		t.Errorf("ListTallies with the rules of v0.18 returned %v", err)
 	}
+	old.WantFinding("limits", backend.Warning)
 	old.MustAcquire(old.OpenSession(waitLimit), "name")
 
 	reader := open("reader", append(documentedRules(t, ns), "-set", "+scan")...)

@@ -38,6 +38,12 @@ func (s *Store) Diagnose(ctx context.Context) ([]backend.Finding, error) {
 		})
 	}
 	findings = append(findings, crashFinding(info, config, s.identity), failoverFinding(info, s.replicas, s.identity))
+	if _, err := s.Count(ctx, []backend.Count{{Size: 1, Step: 1}}); errors.Is(err, backend.ErrNoCounts) { // it only reads
+		findings = append(findings, backend.Finding{
+			Check: "limits", Status: backend.Warning, Advice: countAdvice,
+			Text: "the user may not count calls, so rate limits use leases, and count apart from users that may",
+		})
+	}
 	return append(findings, more...), nil
 }
 
