@@ -156,7 +156,7 @@ func (l *Limiter) Refund(ctx context.Context, key string, n int) error {
 }
 
 // Reset gives key its whole burst again. It reaches other processes as [Limiter.Refund] does, and is
-// safe to repeat.
+// safe to repeat. A waiter that has booked its turn may still wait for it.
 func (l *Limiter) Reset(ctx context.Context, key string) error {
 	_, err := l.take(ctx, key, ratelimit.Take{Calls: -backend.MaxCount})
 	return err
@@ -164,7 +164,7 @@ func (l *Limiter) Reset(ctx context.Context, key string) error {
 
 func (l *Limiter) checkCalls(n int) error {
 	if l.invalid == nil && (n < 0 || int64(n) > l.rate.Burst()) {
-		return fmt.Errorf("simba: the limiter %q cannot count %d calls at once: want 0 to its burst of %d", l.name, n, l.rate.Burst())
+		return fmt.Errorf("simba: the limiter %q cannot count %d calls together: want 0 to its burst of %d", l.name, n, l.rate.Burst())
 	}
 	return l.invalid
 }
