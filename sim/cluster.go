@@ -27,7 +27,7 @@ type Cluster struct {
 	// CostlyReads tells semaphores to read few slots. Set it before the first permit.
 	CostlyReads bool
 	// StalledReturns is the number of calls that limiters have given back with a request that has
-	// stalled. Each may let one further call pass, which then uses it up.
+	// stalled. Each excuses one call beyond the rate; the check then subtracts it.
 	StalledReturns int64
 	Monitor        *Monitor
 	Clients        []*Client // in the order of their creation

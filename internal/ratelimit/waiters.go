@@ -185,8 +185,8 @@ func (k *keyState) splitFirstTurn(calls int64) {
 	k.matchTurns()
 }
 
-// hasShortTurn reports whether the first waiter has inherited a turn that is too small. It books its own
-// once the turns have run out, so none may be added for smaller waiters: it would lose those too.
+// hasShortTurn reports whether the first waiter has a turn for too few calls, from a waiter that has left.
+// The key must then book no further turn. The first waiter would lose each one, and never book its own.
 func (k *keyState) hasShortTurn() bool {
 	w := front(&k.booked)
 	return w != nil && w.Calls > k.turns[0].calls

@@ -47,7 +47,7 @@ var steps = []struct{ least, most time.Duration }{
 	{time.Second / 2, 5 * time.Second / 2},
 	{20 * time.Millisecond, 200 * time.Millisecond},
 	{lease, 3 * lease},
-	{80 * time.Second, 90 * time.Second}, // three quarters of it exceed that minute
+	{80 * time.Second, 90 * time.Second}, // so that checkDebtLasts waits for over a minute
 }
 
 func (s *Simulation) drawLimiter() {

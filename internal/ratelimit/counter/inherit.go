@@ -17,7 +17,7 @@ func markPeriod(period time.Duration) time.Duration { return -period }
 
 // inherit answers a query with the store's result, unless the key's note has more calls than the store
 // had before. It then sets the store's count to that number, and carries the query out again. Processes
-// may do that at the same time; a call that meets the end of that in a different one may go uncounted.
+// may do that at the same time, but one of them can then overwrite the count of another's first call.
 //
 // The note stays, because a write would need its lease. Instead a second key says that it has been
 // inherited, or it would undo each reset.
@@ -29,7 +29,7 @@ func (c *counter) inherit(ctx actor.Context, q *Query, first Answer, stored back
 	}
 	key := job.TallyKey(q.Name, q.Period)
 	var counts []backend.Count
-	if excess := first.Used - old.Used; excess >= 0 { // from this query; one more makes room for the next write
+	if excess := first.Used - old.Used; excess >= 0 { // one more, because only a raise that counts a call sets the expiry
 		counts = append(counts, backend.Count{Key: key, Calls: -excess - 1, Size: 1, Step: q.Count.Step, Burst: backend.MaxCount})
 	}
 	raise := RaiseTo(old)
@@ -47,8 +47,8 @@ func (c *counter) inherit(ctx actor.Context, q *Query, first Answer, stored back
 	}})
 }
 
-// RaiseTo returns the count that raises a key to the calls of t, which has some. No count can set the
-// part of a call that the key has regained, so its step lets the key be forgotten at the time of t.
+// RaiseTo returns the count that raises a key to t.Used calls, which must be above zero. A count cannot
+// set Elapsed, so its step is chosen to let the key expire after t.Left.
 func RaiseTo(t backend.Tally) backend.Count {
 	return backend.Count{Calls: t.Used, Size: 1, Step: (t.Left-1)/time.Duration(t.Used) + 1, Burst: t.Used}
 }
