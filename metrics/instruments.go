@@ -23,9 +23,9 @@ type instruments struct {
 	sessionTimeLeft                                                  metric.Float64ObservableGauge
 	eventsDropped                                                    metric.Int64ObservableCounter
 
-	runsInterrupted, runsStopped, ticksAbandoned namedCounter
-	termsUnrenewed                               namedCounter
-	lastSuccess, lastFailure, nextRun, due       metric.Int64ObservableGauge
+	runsInterrupted, runsStopped, ticksAbandoned    namedCounter
+	termsUnrenewed                                  namedCounter
+	lastSuccess, lastFailure, failing, nextRun, due metric.Int64ObservableGauge
 
 	lastEvent                              namedGauge
 	storeFailures                          metric.Int64Counter
@@ -102,6 +102,7 @@ func (m *meter) create() error {
 	gauge(&m.nextRun, "simba.schedule.next_run.timestamp", "s", "When the next run of a schedule is due; 0 during a run.")
 	gauge(&m.due, "simba.schedule.due.timestamp", "s", "The first tick since the last success; 0 if the schedule cannot find it.")
 	gauge(&m.paused, "simba.schedule.paused", "{schedule}", "1 if an operator has paused the schedule, otherwise 0.")
+	gauge(&m.failing, "simba.schedule.failing", "{schedule}", "1 while the failure of a tick counts, as in simba jobs; otherwise 0.")
 	gauge(&m.groupSize, "simba.group.size", "{partition}", "Partitions that the group has.")
 	gauge(&m.token, "simba.term.token", "{token}", "The token of the term that this process leads.")
 	gauge(&m.storeWarning, "simba.store.warning.timestamp", "s", "When the store last warned that it may lose or repeat work.")

@@ -21,6 +21,7 @@ func (m *meter) observeSchedules(o metric.Observer, schedules []simba.ScheduleSn
 		o.ObserveInt64(m.lastFailure, timestamp(s.LastFailure), name)
 		o.ObserveInt64(m.nextRun, timestamp(s.Next), name)
 		o.ObserveInt64(m.paused, boolean(s.Paused), name)
+		o.ObserveInt64(m.failing, boolean(s.Failing), name)
 		switch {
 		case s.Paused: // nothing is due
 		case s.Running && s.Due.IsZero(): // an operator has requested the run

@@ -71,6 +71,13 @@ type (
 		Took      time.Duration
 		Cancelled bool
 	}
+	// TickWaits says that Tick waits for an earlier, missed tick of the job For, for five minutes at most.
+	TickWaits struct {
+		Name  string
+		Token uint64
+		Tick  int64
+		For   string
+	}
 	// RunLate says that the run for Tick begins Late, because the tick has passed without a leader or in
 	// a pause, or has waited for such a tick of a different job.
 	RunLate struct {
@@ -128,6 +135,8 @@ func aboutTick(e Event) (name string, token uint64) {
 	case RunDraining:
 		return e.Name, e.Token
 	case DrainEnded:
+		return e.Name, e.Token
+	case TickWaits:
 		return e.Name, e.Token
 	case RunLate:
 		return e.Name, e.Token

@@ -194,6 +194,8 @@ func describe(r observe.Record) (event, bool) {
 		if v.Cancelled {
 			return set(warning, "the drain has ended, so the run is cancelled", nil)
 		}
+	case observe.TickWaits:
+		return set(neutral, "a tick waits for the late run of "+v.For, nil)
 	case observe.RunLate:
 		return set(neutral, "a run begins "+duration(v.Late)+" late", nil)
 	case observe.TimesDiffer:

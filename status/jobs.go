@@ -30,6 +30,9 @@ type jobList struct {
 	Unknown   int `json:"unknown"`
 	Paused    int `json:"paused"`
 
+	// PausedSets has the pauses of whole sets, by name. They also hold jobs that come later.
+	PausedSets map[string]jobs.Pause `json:"paused_sets,omitempty"`
+
 	heldUp     int             // ticks behind runs that wait for a permit
 	behindRuns int             // ticks behind runs that have not ended
 	recorded   map[string]bool // the jobs for which the store has a record of runs
@@ -101,8 +104,12 @@ func (f *jobFacts) poll() {
 // newJobList counts jobs, and puts them in the order in which an operator should look at them.
 func newJobList(all []jobs.Job, at time.Time) jobList {
 	list := jobList{Rows: all, Time: at, Total: len(all), recorded: make(map[string]bool, len(all))}
+	list.PausedSets = make(map[string]jobs.Pause)
 	for _, j := range all {
 		list.recorded[j.Name] = j.Kind != jobs.KindOther
+		if !j.SetPause.Since.IsZero() {
+			list.PausedSets[printable(j.Set)] = j.SetPause
+		}
 		switch j.State {
 		case jobs.Waiting:
 			list.heldUp += j.HeldUp
@@ -125,7 +132,7 @@ func newJobList(all []jobs.Job, at time.Time) jobList {
 // rank is lower for a job that is more urgent. Partitions and overdue jobs come after other failures,
 // because one cause can affect very many of them.
 func rank(j jobs.Job) int {
-	failing := j.State == jobs.Failed || j.NeedsAttention() && j.LastFailure.After(j.LastSuccess)
+	failing := j.State == jobs.Failed || j.NeedsAttention() && (j.Unresolved || j.LastFailure.After(j.LastSuccess))
 	switch {
 	case failing && j.Kind != jobs.KindPartition:
 		return 0

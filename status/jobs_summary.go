@@ -21,7 +21,7 @@ func (v *view) JobsSummary() summary {
 	list := v.Jobs
 	for _, s := range v.Unrecorded() {
 		list.Total++
-		if s.Token != 0 && s.LastFailure.After(s.LastSuccess) && !s.Paused {
+		if s.Token != 0 && s.Failing && !s.Paused {
 			list.Attention++
 		}
 	}
@@ -98,10 +98,11 @@ func (v *view) NextRun(j jobs.Job) string {
 	return "due " + v.Ago(j.Next) + " ago"
 }
 
-// Unresolved reports whether no success has followed the error of a job. A group is left out, because
+// Unresolved reports whether the error of a job still counts. A group is left out, because
 // it only repeats the error of a partition.
 func (v *view) Unresolved(j jobs.Job) bool {
-	return j.Error != "" && j.Kind != jobs.KindGroup && (j.State == jobs.Failed || j.LastFailure.After(j.LastSuccess))
+	counts := j.State == jobs.Failed || j.Unresolved || j.LastFailure.After(j.LastSuccess)
+	return j.Error != "" && j.Kind != jobs.KindGroup && counts
 }
 
 // SameErrorAs returns the first listed partition of j's group that has j's error, or "" if that is j.

@@ -27,7 +27,8 @@ type Control struct {
 	StepDown  StepDown     `json:"stepdown,omitzero"`  // the last such request
 	Runs      []Request    `json:"runs,omitempty"`     // the oldest first
 
-	// Resumed is when an operator has ended the last pause, or 0.
+	// Resumed is when an operator has ended the last pause, or 0. It stays during the next
+	// pause only if it exempts the job from the pause of its set.
 	Resumed int64 `json:"resumed,omitempty"`
 	// Skip is the time of the last resume that has skipped the missed runs, or 0. Ticks and retries
 	// of ticks that were due by then get no run.
@@ -57,6 +58,10 @@ type Pause struct {
 	Reason string `json:"reason,omitempty"` // may be empty
 	Since  int64  `json:"since"`            // when it was requested
 	Until  int64  `json:"until,omitempty"`  // zero for no end
+
+	// Doubtful says that the pause is that of a removed line, which this job only may be an edit of.
+	// A leader of v0.18 drops the field.
+	Doubtful bool `json:"doubtful,omitempty"`
 }
 
 // At returns p if it is in force at now, and otherwise the zero Pause.
@@ -67,20 +72,21 @@ func (p Pause) At(now int64) Pause {
 	return p
 }
 
-// IDForSet returns the id that marks p as the pause of a whole set. It is a stored format. A new
-// field would not do, because released leaders drop it when they confirm the pause.
+// IDForSet returns the id that marks p as the pause of a whole set. It is a stored format, by
+// which the copies that v0.18 makes of that pause differ from a job's own.
 func (p Pause) IDForSet(set string) uint64 {
 	return 1 + uint64(crc32.ChecksumIEEE(fmt.Append(nil, set, " ", p.Since)))%MaxID
 }
 
 // IsOfSet reports whether p is the pause of a whole set.
-func (p Pause) IsOfSet(set string) bool { return p.ID == p.IDForSet(set) }
+func (p Pause) IsOfSet(set string) bool { return set != "" && p.ID != 0 && p.ID == p.IDForSet(set) }
 
-// Confirmation says which pauses the leader with Token obeys: that of its name, and that of its group.
+// Confirmation says which pauses the leader with Token obeys: that of its name, and that of its
+// group or set.
 type Confirmation struct {
 	Token uint64 `json:"token"`
 	Own   uint64 `json:"own,omitempty"`   // the id of the name's pause, or 0
-	Group uint64 `json:"group,omitempty"` // the id of the group's pause, or 0
+	Group uint64 `json:"group,omitempty"` // the id of the shared pause, or 0
 	// Stopping says that the leader is about to hand over, because its task still runs.
 	Stopping bool `json:"stopping,omitempty"`
 	// Skips says that the leader is a schedule that obeys [Control.Skip].

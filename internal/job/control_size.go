@@ -73,6 +73,8 @@ func (c *Control) shortenText() bool {
 		c.Pause.Reason = shorten(c.Pause.Reason)
 	case c.Pause.By != "":
 		c.Pause.By = shorten(c.Pause.By)
+	case c.Pause.ID != 0 && c.Resumed != 0: // Enqueue leaves no room for an exemption beside a pause
+		c.Resumed = 0
 	default:
 		return false
 	}

@@ -33,5 +33,6 @@
 //	format_rate.go             the debt of a key of a limiter
 //	control.go                 [Control], with control_request.go; control_size.go makes it fit, and
 //	                           lists the fields that operators write
-//	inheritance.go             the pauses that a new job of a set takes over
+//	switches.go                whether a job is paused, by its own control and that of its set or group
+//	line_edit.go               the pause that an edited line of a crontab takes over
 package job

@@ -2,43 +2,12 @@ package schedule
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"sync" //deterministic:ignore no step blocks under the mutex, and the simulator takes one step at a time
 	"time"
 
 	"github.com/simba-go/simba/actor"
 )
-
-// After downtime, the jobs "close" of 18:00 and "open" of 08:00 are both due. They must run in that
-// order, or the shop stays closed. Two rules give them that order:
-//
-//   - Replicas do not know each other's ticks. So each late tick waits for its startDelay, which is
-//     shorter for an older one.
-//   - Within a process, it also waits for the earlier ticks in the [Backlog], and for their runs.
-const (
-	// longestStartDelay is the startDelay of a tick that is not late at all.
-	longestStartDelay = 30 * time.Second
-	// halvingAge is the lateness at which the startDelay is half as long.
-	halvingAge = 6 * time.Hour
-	// longestWait limits the wait of a late tick, including its startDelay.
-	longestWait = 5 * time.Minute
-	// leastDelayedAge is the lateness from which a tick has a startDelay. An ordinary takeover makes a
-	// tick less late, and must not take longer because of that delay.
-	leastDelayedAge = time.Minute
-	// findingTime is how long a late tick without a startDelay waits if other schedules do not know their
-	// ticks. Their terms may be beginning together with its own.
-	findingTime = 250 * time.Millisecond
-	// turnSpacing separates two ticks that are not late, if both reach the end of their wait.
-	turnSpacing = 100 * time.Millisecond
-)
-
-// startDelay returns how long a tick waits, if it is late by this much when a leader can take it. The
-// square root separates ticks that are minutes apart after a short downtime, and those that are hours
-// apart after a long one.
-func startDelay(late time.Duration) time.Duration {
-	return time.Duration(float64(longestStartDelay) / (1 + math.Sqrt(float64(late)/float64(halvingAge))))
-}
 
 // Backlog has the late ticks of a process, from when they are found until their runs have returned.
 // Its schedules share it. The zero value is empty, and it is safe for concurrent use.
@@ -51,12 +20,19 @@ type Backlog struct {
 // turn has the jobs of a [Backlog] with the same tick. They do not wait for each other.
 type turn struct {
 	tick      Moment
-	waiters   []actor.Ref // of the jobs that have joined since all had started; some may have left
-	waiting   int
-	running   int
 	lastStart actor.Instant
-	limit     actor.Instant // when the last of its waiters starts in any case
-	hold      actor.Instant // as its waiters know it; see holdOf
+	jobs      []*lateJob    // in the order in which they have joined; the first one has not left
+	waiting   int           // of those
+	limit     actor.Instant // when the last of them stops waiting for earlier runs
+	hold      actor.Instant // as they know it; see holdOf
+}
+
+// lateJob is the entry of one job in a [Backlog].
+type lateJob struct {
+	name          string
+	schedule      actor.Ref // gets [backlogMoved] while it waits
+	turn          *turn
+	started, left bool
 }
 
 // backlogMoved tells a schedule that its tick may have to wait less than before.
@@ -84,84 +60,88 @@ func (b *Backlog) limitBefore(tick Moment) (limit actor.Instant, found bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	index, _ := b.find(tick)
-	for _, t := range slices.Backward(b.turns[:index]) {
-		if t.waiting > 0 {
-			return t.limit, true
+	for _, t := range b.turns[:index] {
+		if t.waiting > 0 && (!found || t.limit > limit) {
+			limit, found = t.limit, true
 		}
 	}
-	return 0, false
+	return limit, found
 }
 
-// join adds a waiting job, which starts at limit in any case. Its schedule gets [backlogMoved].
-func (b *Backlog) join(tick Moment, limit actor.Instant, schedule actor.Ref) {
+// join adds a job that waits until limit at most.
+func (b *Backlog) join(ctx actor.Context, name string, tick Moment, limit actor.Instant) *lateJob {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	index, found := b.find(tick)
 	if !found {
-		b.turns = slices.Insert(b.turns, index, &turn{tick: tick})
+		b.turns = slices.Insert(b.turns, index, &turn{tick: tick, limit: limit})
 	}
 	t := b.turns[index]
-	if t.waiting == 0 {
-		t.waiters, t.limit = nil, limit
-	}
-	t.waiters, t.waiting, t.limit = append(t.waiters, schedule), t.waiting+1, max(t.limit, limit)
+	j := &lateJob{name: name, schedule: ctx.Self(), turn: t}
+	t.jobs, t.waiting, t.limit = append(t.jobs, j), t.waiting+1, max(t.limit, limit)
+	return j
 }
 
-// holdOf returns until when earlier ticks keep the jobs of a tick waiting.
-func (b *Backlog) holdOf(tick Moment) actor.Instant {
+// holdOf returns until when earlier ticks keep a job waiting, and the name of one of their jobs.
+func (b *Backlog) holdOf(j *lateJob) (until actor.Instant, behind string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	index, _ := b.find(tick)
-	b.turns[index].hold = b.holdAt(index)
-	return b.turns[index].hold
+	index, _ := b.find(j.turn.tick)
+	j.turn.hold, behind = b.holdAt(index)
+	return j.turn.hold, behind
 }
 
-// holdAt lets each earlier run have the time that it would have had without the downtime.
-func (b *Backlog) holdAt(index int) actor.Instant {
-	hold := actor.MinInstant
+func (b *Backlog) holdAt(index int) (until actor.Instant, behind string) {
+	t, until := b.turns[index], actor.MinInstant
 	for _, earlier := range b.turns[:index] {
-		distance := time.Duration(b.turns[index].tick - earlier.tick)
-		if earlier.waiting > 0 || distance >= longestWait {
-			return actor.MaxInstant
+		if earlier.waiting > 0 {
+			return actor.MaxInstant, earlier.jobs[0].name
 		}
-		hold = max(hold, earlier.lastStart.Add(distance))
+		if end := waitForRun(earlier.lastStart, time.Duration(t.tick-earlier.tick), t.limit); end > until {
+			until, behind = end, earlier.jobs[0].name
+		}
 	}
-	return hold
+	return until, behind
 }
 
 // start says that a waiting job begins its run.
-func (b *Backlog) start(ctx actor.Context, tick Moment) {
-	b.change(ctx, tick, func(t *turn) { t.waiting, t.running, t.lastStart = t.waiting-1, t.running+1, ctx.Now() })
+func (b *Backlog) start(ctx actor.Context, j *lateJob) {
+	b.change(ctx, func() {
+		j.started, j.turn.lastStart = true, ctx.Now()
+		j.turn.waiting--
+	})
 }
 
 // leave removes a job.
-func (b *Backlog) leave(ctx actor.Context, tick Moment, hasStarted bool) {
-	b.change(ctx, tick, func(t *turn) {
-		if hasStarted {
-			t.running--
-		} else {
+func (b *Backlog) leave(ctx actor.Context, j *lateJob) {
+	b.change(ctx, func() {
+		t := j.turn
+		if j.left = true; !j.started {
 			t.waiting--
+		}
+		for len(t.jobs) > 0 && t.jobs[0].left {
+			t.jobs = t.jobs[1:]
+		}
+		if index, _ := b.find(t.tick); len(t.jobs) == 0 {
+			b.turns = slices.Delete(b.turns, index, index+1)
 		}
 	})
 }
 
-// change changes a turn, and wakes the first waiting one if its hold has changed. The later ones
+// change makes an edit, and wakes the first waiting turn if its hold has changed. The later ones
 // wait for that one, so a set with thousands of late ticks does not wake each for each run.
-func (b *Backlog) change(ctx actor.Context, tick Moment, edit func(*turn)) {
+func (b *Backlog) change(ctx actor.Context, edit func()) {
 	b.mu.Lock()
-	index, _ := b.find(tick)
-	t := b.turns[index]
-	if edit(t); t.waiting == 0 && t.running == 0 {
-		b.turns = slices.Delete(b.turns, index, index+1)
-	}
-	var woken []actor.Ref
+	edit()
+	var woken []*lateJob
 	if first := slices.IndexFunc(b.turns, func(t *turn) bool { return t.waiting > 0 }); first >= 0 {
-		if next, hold := b.turns[first], b.holdAt(first); hold != next.hold {
-			next.hold, woken = hold, next.waiters
+		next := b.turns[first]
+		if hold, _ := b.holdAt(first); hold != next.hold {
+			next.hold, woken = hold, next.jobs
 		}
 	}
 	b.mu.Unlock()
-	for _, schedule := range woken {
-		ctx.Send(schedule, backlogMoved{})
+	for _, j := range woken {
+		ctx.Send(j.schedule, backlogMoved{})
 	}
 }

@@ -79,7 +79,7 @@ func TestEntryOfASetIsListedInItsDelay(t *testing.T) {
 		f.until(9 * minute)
 		f.wantState(jobs.OK, "initial delay")
 		f.until(11 * minute)
-		if j := f.job(); !j.Tick.Equal(at(3*minute)) || !j.LastSuccess.Truncate(second).Equal(at(10*minute+26*second)) {
+		if j := f.job(); !j.Tick.Equal(at(3*minute)) || !j.LastSuccess.Truncate(second).Equal(at(10*minute+second)) {
 			t.Errorf("got %+v, want a run for the tick in the delay, after the wait of a late tick", j)
 		}
 	})

@@ -27,7 +27,8 @@
 // The pure function [job.RetryPolicy.FollowUp] has the back-off and the count of attempts, which
 // ticks and requests share. A limit that depends on the time, such as when a run is too late, is
 // chosen in attempts.go or requests.go, which pass it on. followup.go announces the decision.
-// deaths.go decides whether a run without a result has died with its process.
+// deaths.go decides whether a run without a result has died with its process. late.go has the rule
+// for the order of missed ticks, and open_failure.go the one for how long a failure counts.
 //
 // # Steps
 //

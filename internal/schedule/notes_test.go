@@ -170,8 +170,7 @@ func TestDurableDelay(t *testing.T) {
 	h.sleep(58 * minute)
 	h.lead(100 * time.Hour)
 	h.sleep(64 * minute)
-	const startDelay = 27_490_474_499 // of a tick that is three minutes late
-	h.wantStarts(63*minute+startDelay, 2*time.Hour)
+	h.wantStarts(63*minute+time.Second, 2*time.Hour)
 	h.wantNoReports()
 }
 

@@ -50,9 +50,8 @@ type Options struct {
 	Drain time.Duration
 	// Set is the name of the set that the schedule belongs to, or empty. The record keeps it.
 	Set string
-	// Replaces lists the jobs of that set whose pause this one takes over, with spaces between them.
-	// It is a string, because sets compare options.
-	Replaces string
+	// LineEdit names the jobs of that set whose pause this one takes over.
+	LineEdit job.LineEdit
 	// Limit is shared with other schedules; the zero value means none. It needs Durable.
 	Limit Limit
 	// Limited says that Limit was given, so it is checked even if it is zero.

@@ -132,8 +132,8 @@ func (r *reporter) isRoutine(s status) bool {
 		return false
 	case time.Duration(now.Tick-sent.Tick) >= MaxRoutinePause:
 		return false // even if the wall clock has jumped
-	case sent.Failure > sent.Success:
-		return now.Failure > now.Success
+	case sent.IsFailing():
+		return now.IsFailing()
 	}
 	return now.Failure == sent.Failure
 }
@@ -188,7 +188,7 @@ func (r *reporter) newReport(ctx actor.Context, s status) report {
 		news.Running, news.By, news.Began = own.Running, own.By, byWall(own.Began)
 	}
 	if own.Success != r.before.Success {
-		news.Success = byWall(own.Success)
+		news.Success, news.Open = byWall(own.Success), own.Open
 	}
 	if own.Failure != r.before.Failure {
 		news.Failure, news.Error = byWall(own.Failure), own.Error
@@ -261,6 +261,7 @@ func (e report) Apply(old string) (string, bool) {
 	}
 	if r.Success == 0 {
 		r.Success, r.Unfinished = stored.Success, cmp.Or(stored.Unfinished, r.Unfinished)
+		r.Open = stored.Open
 	}
 	if r.Failure == 0 {
 		r.Failure, r.Error, r.FailedBy, r.FailedTick = stored.Failure, stored.Error, stored.FailedBy, stored.FailedTick

@@ -12,13 +12,16 @@ import (
 
 // lateness is a schedule's part of the backlog.
 type lateness struct {
-	unknown bool   // the backlog counts this schedule as one that does not know its tick
-	tick    Moment // with which it is in the backlog, or zero
-	started bool   // that tick waits no more
+	unknown bool     // the backlog counts this schedule as one that does not know its tick
+	entry   *lateJob // in the backlog, or nil
 
-	notBefore actor.Instant // the end of its startDelay
+	notBefore actor.Instant // the end of its firstWait
 	limit     actor.Instant // it starts then in any case
+	reported  bool          // the log has the wait
 }
+
+// waits reports whether the schedule has a tick in the backlog that has not started.
+func (l *lateness) waits() bool { return l.entry != nil && !l.entry.started }
 
 // isOrdered reports whether the ticks have an order among jobs. Those of a rate have none, because
 // their times depend on when the job first ran.
@@ -45,68 +48,56 @@ func (s *schedule) awaitTurn(ctx actor.Context, tick Moment) bool {
 	if !s.Plan.isOrdered() || s.limiter.ticket != nil { // with a ticket, it has had its turn
 		return false
 	}
-	if l.tick != tick {
+	if l.entry == nil || l.entry.turn.tick != tick {
 		s.leaveBacklog(ctx)
 		s.joinBacklog(ctx, tick)
 	}
-	if l.tick == 0 || l.started {
+	if !l.waits() {
 		return false
 	}
-	start := max(l.notBefore, s.Backlog.holdOf(tick))
-	if start = min(start, l.limit); now.Before(start) {
-		s.timetable.checkLater(ctx, start.Sub(now))
-		s.snapshot.Next = 0 // a set must not move the job, which would then wait anew
-		return true
+	start, behind := l.notBefore, ""
+	if !now.Before(start) {
+		start, behind = s.Backlog.holdOf(l.entry)
 	}
-	l.started = true
-	s.Backlog.start(ctx, tick)
-	return false
+	if start = min(start, l.limit); !now.Before(start) {
+		s.Backlog.start(ctx, l.entry)
+		return false
+	}
+	if behind != "" && !l.reported {
+		l.reported = true
+		s.Sink(observe.TickWaits{Name: s.Name, Token: s.term.Token(), Tick: int64(tick), For: behind})
+	}
+	s.timetable.checkLater(ctx, start.Sub(now))
+	s.snapshot.Next = 0 // a set must not move the job, which would then wait anew
+	return true
 }
 
 // joinBacklog enters a tick that is late, or that would overtake a late one because that one waits.
 func (s *schedule) joinBacklog(ctx actor.Context, tick Moment) {
-	l, since := &s.lateness, s.availableSince()
-	if late := s.lateBy(ctx, tick); late > 0 {
-		// The limits keep the order too, for the ticks that reach theirs behind a long run.
-		l.notBefore, l.limit = since, since.Add(longestWait-longestStartDelay+startDelay(late))
-		// Only the jobs of a set are resumed together. An operator who resumes one job waits for its run.
-		isResumedAlone := s.Plan.Set == "" && since == s.orders.resumedAt
-		if late >= leastDelayedAge && !isResumedAlone {
-			l.notBefore = s.startAfter(ctx, tick, late)
-		} else if s.Backlog.hasUnknown() {
-			l.notBefore = ctx.Now().Add(findingTime)
-		}
-	} else if limit, ok := s.Backlog.limitBefore(tick); ok {
-		// With a limit of its own, each such tick could delay the next one, and so on forever.
-		l.notBefore, l.limit = since, limit.Add(turnSpacing)
-	} else {
-		return
+	l, since, late := &s.lateness, s.availableSince(), s.lateBy(ctx, tick)
+	limit, mustWait := since.Add(MaxLateWait), late > 0
+	if !mustWait { // with a limit of its own, each such tick could delay the next one, and so on forever
+		limit, mustWait = s.Backlog.limitBefore(tick)
 	}
-	l.tick, l.limit = tick, min(l.limit, ctx.Now().Add(s.spareTime(ctx, tick)/2))
-	s.Backlog.join(tick, l.limit, ctx.Self())
+	if s.Plan.Set == "" && since == s.orders.resumedAt { // only the jobs of a set are resumed together
+		late = min(late, takeoverTime-1)
+	}
+	if mustWait {
+		l.notBefore = ctx.Now().Add(firstWait(late, s.Backlog.hasUnknown()))
+		l.limit = min(limit, ctx.Now().Add(s.spareTime(ctx, tick)/2))
+		l.entry = s.Backlog.join(ctx, s.Name, tick, limit)
+	}
 }
 
-// recordLateness puts into the record since when leaders have waited to start a late tick.
+// recordLateness puts into the record since when leaders have waited to start a late tick. Operators
+// need that to tell whether it is overdue.
 func (s *schedule) recordLateness(ctx actor.Context, m clockReading) {
 	r := &s.attempts.record
-	if !s.Plan.isOrdered() || s.orders.isPaused() || s.lateBy(ctx, m.last) < leastDelayedAge {
+	if !s.Plan.isOrdered() || s.orders.isPaused() || s.lateBy(ctx, m.tick) < takeoverTime {
 		r.Found = 0
 	} else if r.Found <= m.last {
 		r.Found = s.wallNow(ctx) - Moment(ctx.Now().Sub(s.availableSince()))
 	}
-}
-
-// startAfter returns the end of the startDelay of a tick. It counts from the first term that has found
-// the tick, or processes that each live for ten seconds would never run it. A later term still waits
-// for a tenth of the time, to keep the order after a second downtime.
-func (s *schedule) startAfter(ctx actor.Context, tick Moment, late time.Duration) actor.Instant {
-	since, found := s.availableSince(), s.attempts.record.Found
-	whole := since.Add(startDelay(late))
-	if found <= tick || since == s.orders.resumedAt {
-		return whole
-	}
-	continued := ctx.Now().Add(startDelay(time.Duration(found-tick)) - s.since(ctx, found))
-	return min(max(continued, since.Add(startDelay(late)/10)), whole)
 }
 
 // spareTime returns for how long a tick can wait before it loses something: its own run, if the next
@@ -124,21 +115,22 @@ func (s *schedule) spareTime(ctx actor.Context, tick Moment) time.Duration {
 }
 
 // enterRetry lets later ticks wait for the retry of a run that the downtime has interrupted. The
-// retry does not wait itself, because it has had its back-off.
+// retry does not wait itself, because it has had its back-off. A run that an ordinary takeover has
+// moved is not late: it has had its time before the later ticks.
 func (s *schedule) enterRetry(ctx actor.Context, tick Moment) {
 	s.leaveBacklog(ctx)
-	if s.Plan.isOrdered() && s.lateBy(ctx, tick) > 0 {
-		s.lateness.tick, s.lateness.started = tick, true
-		s.Backlog.join(tick, ctx.Now(), ctx.Self())
-		s.Backlog.start(ctx, tick)
+	wasJustMoved := !s.attempts.retriesFailure() && s.lateBy(ctx, s.attempts.foundRetry) < takeoverTime
+	if s.Plan.isOrdered() && s.lateBy(ctx, tick) > 0 && !wasJustMoved {
+		s.lateness.entry = s.Backlog.join(ctx, s.Name, tick, ctx.Now())
+		s.Backlog.start(ctx, s.lateness.entry)
 	}
 }
 
 // leaveBacklog says that the schedule has no late tick that others should wait for.
 func (s *schedule) leaveBacklog(ctx actor.Context) {
 	s.setUnknown(false)
-	if l := s.lateness; l.tick != 0 {
-		s.Backlog.leave(ctx, l.tick, l.started)
+	if s.lateness.entry != nil {
+		s.Backlog.leave(ctx, s.lateness.entry)
 	}
 	s.lateness = lateness{}
 }
@@ -160,7 +152,7 @@ const leastReportedLateness = time.Second
 // reportLateRun reports the first attempt for a tick that had no leader, or has waited for one that had none.
 func (s *schedule) reportLateRun(ctx actor.Context) {
 	r := &s.attempts.record
-	isLate := s.lateness.tick != 0 || s.Plan.Durable && s.lateBy(ctx, r.Tick) > 0
+	isLate := s.lateness.entry != nil || s.Plan.Durable && s.lateBy(ctx, r.Tick) > 0
 	if late := s.attempts.age(ctx); isLate && r.Attempt == 1 && late >= leastReportedLateness {
 		s.Sink(observe.RunLate{Name: s.Name, Token: s.term.Token(), Tick: int64(r.Tick), Late: late})
 	}

@@ -38,6 +38,7 @@
 //	simba_schedule_last_failure_timestamp_seconds  name
 //	simba_schedule_next_run_timestamp_seconds      name
 //	simba_schedule_due_timestamp_seconds           name
+//	simba_schedule_failing                         name
 //	simba_schedule_paused                          name
 //	simba_config_errors                            name
 //

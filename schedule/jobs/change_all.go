@@ -21,6 +21,9 @@ const changesPerBatch = 250
 // changeAll changes the controls of many names, and updates them in n. It tells all leaders with
 // one announcement at the end, even after an error.
 func (s *session) changeAll(ctx context.Context, n notes, names []string, change job.Change) error {
+	if len(names) == 0 {
+		return nil
+	}
 	return s.changeEach(ctx, n, names, func(string) job.Change { return change })
 }
 

@@ -24,10 +24,11 @@ type evidence struct {
 	runner  backend.Holder // of the key of period
 	hasKeys bool           // Once has buckets
 
-	control job.Control
-	pause   Pause     // the one in force, which may be that of the group
-	resumed time.Time // when the last pause of the job or its group ended
-	skip    time.Time // runs that were due by then were skipped by an operator
+	control  job.Control
+	pause    Pause     // the one in force, which may be that of the group or the set
+	setPause Pause     // even if the job is exempt
+	resumed  time.Time // when the last pause ended
+	skip     time.Time // runs that were due by then were skipped by an operator
 
 	isPartition bool
 	isSurplus   bool  // the group has fewer partitions by now
@@ -50,15 +51,15 @@ func (n notes) markKeys(name string) { n[job.BucketName(name, "")] = backend.Not
 
 // evidence parses the notes of a job, without those of its partitions.
 func (n notes) evidence(name string, holders map[string]backend.Holder, now time.Time) evidence {
-	e := evidence{name: name, holder: holders[name], control: n.control(name)}
+	e := evidence{name: name, holder: holders[name]}
 	e.addLine(n, holders)
-	e.pause = n.pause(name, e.holder, now)
 	e.hasKeys = n[job.BucketName(name, "")].Text != ""
-	e.addControl(e.control, now)
 	if tick, ok := job.ParseTick(n[name].Text); ok {
 		e.tick = new(schedule.Moment(tick))
 	}
-	if record, ok := schedule.ParseRecord(n[job.RunsName(name)].Text); ok {
+	record, hasRecord := schedule.ParseRecord(n[job.RunsName(name)].Text)
+	e.addPauses(n.switches(name, record.Set), n.groupOf(name), now)
+	if hasRecord {
 		e.record = &record
 		if record.InFirstDelay { // the schedule is durable, and may have no tick yet
 			record.Volatile = false
@@ -75,16 +76,28 @@ func (n notes) evidence(name string, holders map[string]backend.Holder, now time
 	if g := n.groupOf(name); g != "" {
 		lease, _ := group.ParseName(name)
 		e.isPartition, e.isSurplus = true, lease.Number >= n.partitions(g)
-		e.addControl(n.control(g), now)
 	}
 	return e
 }
 
-// addControl adds what operators have done to the job or to its group.
-func (e *evidence) addControl(c job.Control, now time.Time) {
-	e.resumed, e.skip = latest(e.resumed, fromMilli(c.Resumed)), latest(e.skip, fromMilli(c.Skip))
-	if end := fromMilli(c.Pause.Until); !end.After(now) {
-		e.resumed = latest(e.resumed, end)
+// addPauses adds what operators have done to the job, and to its set or its group.
+func (e *evidence) addPauses(s job.Switches, group string, now time.Time) {
+	p := s.At(now.UnixMilli())
+	e.control, e.resumed, e.skip = s.Own, fromMilli(p.Ended), fromMilli(p.Skip)
+	e.control.Skip = p.Skip
+	if ofSet := s.PauseOfSet(now.UnixMilli()); ofSet.ID != 0 {
+		e.setPause = pauseOf(ofSet)
+		e.setPause.Set, e.setPause.Confirmed = s.Set, true
+	}
+	if !p.IsPaused() {
+		return
+	}
+	e.pause = pauseOf(p.First())
+	e.pause.Confirmed = !e.holder.Held || obeys(e.holder, s.Own.Confirmed, p.First().ID)
+	if p.Own.ID == 0 {
+		e.pause.Group, e.pause.Set = group, s.Set
+	} else {
+		e.pause.Doubtful = p.Own.Doubtful
 	}
 }
 

@@ -23,9 +23,13 @@ type Pause struct {
 	Reason string    `json:"reason"`         // may be empty
 	Since  time.Time `json:"since"`          // when it was requested
 	Until  time.Time `json:"until,omitzero"` // zero if it lasts until Resume
-	Group  string    `json:"group"`          // the paused group, if the pause is not the job's own
+	Group  string    `json:"group"`          // the paused group, if the pause is that of the job's group
+	Set    string    `json:"set,omitempty"`  // the paused set or crontab, if the pause is that of the job's set
 	// Confirmed says that the leader obeys the pause, or that no process leads.
 	Confirmed bool `json:"confirmed"`
+	// Doubtful says that a new line of a crontab has the pause of a removed one, with different times
+	// or a different program. The job needs attention until an operator pauses or resumes it.
+	Doubtful bool `json:"doubtful,omitempty"`
 }
 
 // PauseOptions are the options of [Operator.Pause].
@@ -51,7 +55,7 @@ func (p PauseOptions) check() error {
 
 // Pause keeps the runs of a job from starting, on all processes and across restarts, until
 // [Operator.Resume]. name is a schedule, a task of Run, a group, a partition or a name of Once. It
-// need not exist yet. A second pause replaces the first.
+// need not exist yet. A second pause replaces the first. Neither changes the pause of the job's set.
 //
 // A scheduled run that is under way goes on. After the pause, one run makes up for the ticks in
 // between, unless [ResumeOptions.SkipMissed] is set. A task without a schedule is handed over, and
@@ -74,7 +78,12 @@ func (o *Operator) Pause(ctx context.Context, name string, opts PauseOptions) (p
 			return err
 		}
 		p := s.newPause(opts)
-		c, err := s.change(ctx, name, func(c *job.Control) { c.Pause, c.Resumed = p, 0 })
+		ofSet := n.switches(name, n.setOf(name)).PauseOfSet(p.Since)
+		c, err := s.change(ctx, name, func(c *job.Control) {
+			if c.Pause = p; ofSet.ID == 0 || c.Resumed < ofSet.Since { // otherwise the job stays exempt
+				c.Resumed = 0
+			}
+		})
 		if err != nil {
 			return err
 		}
@@ -155,33 +164,26 @@ func (s *session) awaitSummary(ctx context.Context, name string) error {
 
 // obeys reports whether a holder has confirmed the pause with an id.
 func obeys(h backend.Holder, c job.Confirmation, id uint64) bool {
-	return h.Held && c.Token == h.Token && (c.Own == id || c.Group == id)
+	return id != 0 && h.Held && c.Token == h.Token && (c.Own == id || c.Group == id)
+}
+
+// obeysAny is like obeys, for both pauses of a job.
+func obeysAny(h backend.Holder, c job.Confirmation, p job.Pauses) bool {
+	return obeys(h, c, p.Own.ID) || obeys(h, c, p.Shared.ID)
 }
 
 func pauseOf(p job.Pause) Pause {
 	return Pause{By: p.By, Reason: p.Reason, Since: fromMilli(p.Since), Until: fromMilli(p.Until)}
 }
 
-// pause returns the pause that applies to a job with a holder.
-func (n notes) pause(name string, h backend.Holder, now time.Time) Pause {
-	own := n.control(name)
-	p, paused := own.Pause.At(now.UnixMilli()), ""
-	if g := n.groupOf(name); p.ID == 0 && g != "" {
-		p, paused = n.control(g).Pause.At(now.UnixMilli()), g
-	}
-	if p.ID == 0 {
-		return Pause{}
-	}
-	pause := pauseOf(p)
-	pause.Group, pause.Confirmed = paused, !h.Held || obeys(h, own.Confirmed, p.ID)
-	return pause
-}
-
 // String says who has paused the job, until when, and why.
 func (p Pause) String() string {
 	text := "paused by " + hide.Quote(p.By)
-	if p.Group != "" {
+	switch {
+	case p.Group != "":
 		text = "its group is " + text
+	case p.Set != "":
+		text = "the whole set is " + text
 	}
 	if !p.Until.IsZero() {
 		text += " until " + p.Until.Local().Format("2006-01-02 15:04:05 MST")

@@ -3,6 +3,7 @@ package jobs
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/simba-go/simba"
@@ -12,6 +13,7 @@ import (
 	"github.com/simba-go/simba/internal/group"
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/job/recordcheck"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/internal/storecall"
 )
 
@@ -66,6 +68,23 @@ func (n notes) groupOf(name string) string {
 		return l.Group
 	}
 	return ""
+}
+
+// setOf returns the set or crontab that has recorded a job, or "".
+func (n notes) setOf(name string) string {
+	record, _ := schedule.ParseRecord(n[job.RunsName(name)].Text)
+	return record.Set
+}
+
+// switches returns the controls that can pause a job of a set, which may be empty.
+func (n notes) switches(name, set string) job.Switches {
+	s := job.Switches{Own: n.control(name), Set: set}
+	if set != "" {
+		s.Shared = n.control(job.AllName(set))
+	} else if g := n.groupOf(name); g != "" {
+		s.Shared = n.control(g)
+	}
+	return s
 }
 
 // leases returns name, and the names of its partitions if it is a group.
@@ -128,7 +147,18 @@ func (r reader) jobNotes(ctx context.Context, names ...string) (notes, error) {
 		}
 	}
 	n, err := r.notes(ctx, leases...)
+	if err != nil {
+		return nil, err
+	}
 	r.noteLines(n, names)
+	var ofSets []string
+	for _, name := range names {
+		if set := n.setOf(name); set != "" {
+			ofSets = append(ofSets, job.ControlName(job.AllName(set)))
+		}
+	}
+	controls, err := r.notes(ctx, ofSets...)
+	maps.Copy(n, controls)
 	return n, err
 }
 

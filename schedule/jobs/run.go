@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,10 +99,11 @@ func (s *session) addRequest(ctx context.Context, name string, r job.Request) er
 	if err != nil {
 		return err
 	}
-	for _, paused := range []string{name, n.groupOf(name)} {
-		if p := n.control(paused).Pause.At(time.Now().UnixMilli()); p.ID != 0 {
-			return &job.PausedError{Name: paused, Pause: p}
-		}
+	switch p := n.switches(name, n.setOf(name)).At(time.Now().UnixMilli()); {
+	case p.Own.ID != 0:
+		return &job.PausedError{Name: name, Pause: p.Own}
+	case p.Shared.ID != 0:
+		return &job.PausedError{Name: cmp.Or(n.groupOf(name), name), Pause: p.Shared}
 	}
 	if _, err := s.leader(ctx, n, name); err != nil {
 		return err

@@ -67,12 +67,8 @@ func (l *crontabLine) orphan() (cronnote.Runner, bool) {
 	return cronnote.Runner{}, false
 }
 
-const (
-	// dropShown is how long a line that runs again still tells of a time that was dropped.
-	dropShown = 24 * time.Hour
-	// lineGrace is how long a time may wait for earlier ones after a delay.
-	lineGrace = 5*time.Minute + startGrace
-)
+// dropShown is how long a line that runs again still tells of a time that was dropped.
+const dropShown = 24 * time.Hour
 
 // addLine adds the record of a line, and its requested runs.
 func (v *verdict) addLine(e evidence, now time.Time) {
@@ -80,7 +76,8 @@ func (v *verdict) addLine(e evidence, now time.Time) {
 	v.Kind, v.Durable, v.When, v.Zone, v.Set = KindSchedule, true, l.When, l.Zone, l.Set
 	v.LastSuccess, v.LastFailure = fromMoment(l.Success), fromMoment(l.Failure)
 	v.Error, v.FailedBy, v.FailedTick = l.Error, l.FailedBy, fromMoment(l.FailedTick)
-	v.Tick, v.Attempt, v.failed = fromMoment(l.Tick), l.Attempt, l.Failure > l.Success
+	v.Tick, v.Attempt, v.failed = fromMoment(l.Tick), l.Attempt, l.IsFailing()
+	v.addOpenFailure(l.Record.Record)
 	if l.Retired != 0 {
 		v.removed = "the crontab " + l.Set + " does not have it any more"
 		return
@@ -126,7 +123,7 @@ func (v *verdict) addLine(e evidence, now time.Time) {
 		v.overdue = "a run is due, and no process leads"
 	case e.pause != Pause{} && v.Next.Before(now):
 		v.doubt = unconfirmedPause
-	case now.Sub(latest(v.Next, e.resumeSeen())) > lineGrace:
+	case now.Sub(latest(v.Next, e.resumeSeen())) > lateGrace:
 		v.overdue = "a run is due, and the active process has not started it; see its log"
 	}
 	v.addLineRetry(e.control)
@@ -163,7 +160,7 @@ func (v *verdict) addLineRuns(e evidence, now time.Time) {
 	if first.IsZero() || !first.Before(v.Tick) { // there is only one such run
 		v.Began = fromMoment(l.Began)
 		v.describeRun(now)
-		if due := tickAfter(v.Began); !due.IsZero() && now.Sub(due) > lineGrace {
+		if due := tickAfter(v.Began); !due.IsZero() && now.Sub(due) > lateGrace {
 			v.checkHoldUp(e, l.Record.Record, due, now)
 		}
 		return
@@ -172,7 +169,7 @@ func (v *verdict) addLineRuns(e evidence, now time.Time) {
 	age := now.Sub(first).Round(time.Second)
 	v.running = fmt.Sprintf("its runs pile up without a result; the first began %v ago", age)
 	second := tickAfter(first)
-	if now.Sub(latest(first, e.resumed)) > maxHoldUp && age > l.Limit && now.Sub(second) > lineGrace {
+	if now.Sub(latest(first, e.resumed)) > maxHoldUp && age > l.Limit && now.Sub(second) > lateGrace {
 		v.overdue = v.running
 	}
 }

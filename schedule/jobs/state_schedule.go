@@ -49,9 +49,10 @@ func (v *verdict) addSchedule(e evidence, now time.Time) {
 		v.addPauseAfterDeaths(e.name, r)
 	}
 	v.addRequests(e, v.retrying || interrupted)
+	v.addOpenFailure(withRequests(r, e.control.Runs))
 
 	tied := r.Failure != 0 && v.LastFailure.Equal(v.LastSuccess) && r.Unfinished != 0
-	v.failed = v.LastFailure.After(v.LastSuccess) || tied
+	v.failed = v.LastFailure.After(v.LastSuccess) || tied || v.Unresolved
 	switch {
 	case interrupted && r.Error == job.StalledRun: // the record has that run's failure
 	case interrupted && v.Durable:
@@ -69,6 +70,28 @@ func (v *verdict) addSchedule(e evidence, now time.Time) {
 	}
 	v.Reason = cmp.Or(describeDelay(e, r, now), v.Reason)
 	v.checkProgress(e, r, now)
+}
+
+// addOpenFailure adds a failure that still counts, although the last result is a success.
+func (v *verdict) addOpenFailure(r schedule.Record) {
+	if v.Unresolved = r.Open.Tick != 0 && !v.LastFailure.After(v.LastSuccess); !v.Unresolved {
+		return
+	}
+	if tick := fromMoment(r.Open.Tick); !tick.Equal(v.FailedTick) { // the record has a later failure, which has ended
+		v.LastFailure, v.FailedTick, v.FailedBy = fromMoment(r.Open.At), tick, ""
+		v.Error = "the tick has had no successful run; the log has the cause"
+	}
+}
+
+// withRequests returns r with the successes of the requested runs that its leader has yet to record.
+func withRequests(r schedule.Record, requests []job.Request) schedule.Record {
+	for _, q := range requests {
+		if ended := schedule.Moment(q.Ended) * schedule.Moment(time.Millisecond); q.State == job.RequestSucceeded && ended > r.Success {
+			r.KeepOpenFailure(schedule.Moment(q.Tick), 0)
+			r.Success = ended
+		}
+	}
+	return r
 }
 
 // addPauseAfterDeaths moves the next tick of a job whose runs keep dying to the end of its pause.

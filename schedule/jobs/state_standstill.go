@@ -13,6 +13,8 @@ import (
 const (
 	// startGrace is how long a leader may take to record the start of a run that is due.
 	startGrace = time.Minute
+	// lateGrace replaces it for a tick that may have to wait for earlier ones.
+	lateGrace = schedule.MaxLateWait + startGrace
 	// maxHoldUp is how long a run may keep the next one waiting, unless its time limit allows more.
 	maxHoldUp = 12 * time.Hour
 	// maxHeldUp limits [Job.HeldUp].
@@ -36,6 +38,10 @@ func (v *verdict) checkProgress(e evidence, r schedule.Record, now time.Time) {
 		lag = r.Slack
 	}
 	isDue := !due.IsZero() && now.After(due.Add(lag))
+	grace := startGrace
+	if !r.Volatile && intervalOf(r) == 0 && describeDelay(e, r, now) == "" { // the tick may wait for earlier ones
+		grace = lateGrace
+	}
 	waits := r.WaitsFor != "" && e.holder.Held // a new leader keeps the field in its initial delay
 	switch {
 	case v.Running && isDue:
@@ -59,7 +65,7 @@ func (v *verdict) checkProgress(e evidence, r schedule.Record, now time.Time) {
 	case e.pause != Pause{}: // its leader may still obey the pause before this one
 		v.doubt = unconfirmedPause
 	case r.When == "": // the record has neither the times nor the slack, so its leader may just be waiting
-	case now.Sub(latest(due, v.LastSuccess, v.LastFailure, e.resumeSeen()).Add(r.Slack)) > startGrace:
+	case now.Sub(latest(due, v.LastSuccess, v.LastFailure, e.resumeSeen(), fromMoment(r.Found)).Add(r.Slack)) > grace:
 		v.overdue = "a run is due, and its leader has not recorded a start"
 		if delay := describeDelay(e, r, now); delay != "" {
 			v.overdue = "a run is due, but each change of leader begins the delay again: " + delay

@@ -269,7 +269,7 @@ func TestLeaderWithALongLeaseHasTimeToSeeAResume(t *testing.T) {
 		f.put(job.ControlName("report"), job.Control{Resumed: time.Now().UnixMilli()})
 		time.Sleep(5 * time.Minute) // a renew interval
 		f.wantAttention()
-		time.Sleep(12 * time.Minute)
+		time.Sleep(17 * time.Minute) // the rest of the lease, and the wait of a late tick
 		f.wantAttention("report")
 	})
 }

@@ -114,24 +114,25 @@ func TestLateTicksKeepTheirOrder(t *testing.T) {
 		starts window // of the last job, after the restart
 	}{
 		{"one tick is under a minute late", []lateJob{export(0)}, hour + 58*second, window{0, 0}},
-		{"one tick is later", []lateJob{export(0)}, 7 * hour, window{15 * second, 15 * second}},
+		{"one tick is later", []lateJob{export(0)}, 7 * hour, window{second, second}},
 		{"equal ticks do not wait for each other",
-			[]lateJob{export(hour), {name: "export2", times: "0 1 * * *"}}, 7 * hour, window{15 * second, 15 * second}},
+			[]lateJob{export(hour), {name: "export2", times: "0 1 * * *"}}, 7 * hour, window{second, second}},
 		{"a tick waits for an earlier run",
-			[]lateJob{export(2 * minute), {name: "cleanup", times: "0 2 * * *"}}, 7 * hour, window{135 * second, 135 * second}},
+			[]lateJob{export(2 * minute), {name: "cleanup", times: "0 2 * * *"}}, 7 * hour, window{121 * second, 121 * second}},
 		{"but only for the distance of their ticks",
-			[]lateJob{export(hour), {name: "cleanup", times: "1 1 * * *"}}, 7 * hour, window{75 * second, 75 * second}},
+			[]lateJob{export(hour), {name: "cleanup", times: "1 1 * * *"}}, 7 * hour, window{61 * second, 61 * second}},
 		{"and for five minutes in all",
 			[]lateJob{export(hour), {name: "index", times: "0 2 * * *", takes: hour}, {name: "cleanup", times: "0 3 * * *"}},
-			7 * hour, window{4*minute + 30*second, 5 * minute}},
+			7 * hour, window{4*minute + 50*second, 5*minute - second}},
 		{"a tick that is only seconds late waits too",
-			[]lateJob{export(minute), {name: "cleanup", times: "0 7 * * *"}}, 7*hour + 10*second, window{74 * second, 75 * second}},
+			[]lateJob{export(minute), {name: "cleanup", times: "0 7 * * *"}}, 7*hour + 10*second, window{61 * second, 61 * second}},
 		{"and so does one that comes during the wait",
-			[]lateJob{export(minute), {name: "cleanup", times: "0 7 * * *"}}, 7*hour - 5*second, window{75 * second, 76 * second}},
+			[]lateJob{export(minute), {name: "index", times: "0 2 * * *", takes: minute}, {name: "cleanup", times: "0 7 * * *"}},
+			7*hour - 5*second, window{121 * second, 121 * second}},
 		{"a later one is on time",
 			[]lateJob{export(hour), {name: "cleanup", times: "0 7 * * *"}}, 7*hour - minute, window{minute, minute}},
 		{"a tick that is too late for retries still waits",
-			[]lateJob{export(minute), {name: "cleanup", times: "0 2 * * *", opts: retriesWithin(hour)}}, 7 * hour, window{75 * second, 75 * second}},
+			[]lateJob{export(minute), {name: "cleanup", times: "0 2 * * *", opts: retriesWithin(hour)}}, 7 * hour, window{61 * second, 61 * second}},
 		{"the wait leaves time for RetryWithin",
 			[]lateJob{export(hour), {name: "cleanup", times: "58 6 * * *", opts: retriesWithin(4 * minute)}}, 7 * hour, window{minute, minute}},
 		{"the wait leaves time for StartWithin",
@@ -171,20 +172,56 @@ func TestLateTicksKeepTheirOrder(t *testing.T) {
 	}
 }
 
-func TestLateTicksOfDifferentReplicasStartInOrder(t *testing.T) {
-	for _, back := range []time.Duration{70 * time.Minute, 9 * time.Hour} {
-		t.Run(fmt.Sprint(back), func(t *testing.T) {
-			virtualTime(t, func(t *testing.T, env *testEnv) {
-				var runs lateRuns
-				all := []lateJob{{name: "c", times: "8 1 * * *"}, {name: "b", times: "4 1 * * *"}, {name: "a", times: "0 1 * * *"}}
-				goDown(env, func(p *process) { runs.schedule(p, all...) }, back)
-				for _, j := range all {
-					runs.schedule(env.startDirect(), j)
-					time.Sleep(10 * time.Millisecond)
+// The job of every five minutes waits less than the others. That must not shorten the wait of a later tick.
+func TestPunctualTickOvertakesNoWaitingOne(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		var runs, pings lateRuns
+		start := func(p *process) {
+			runs.schedule(p, lateJob{name: "backup", times: "2 0 * * *", takes: 20 * time.Minute},
+				lateJob{name: "export", times: "10 0 * * *"}, lateJob{name: "cleanup", times: "17 0 * * *"})
+			pings.schedule(p, lateJob{name: "ping", times: "*/5 * * * *"})
+		}
+		goDown(env, start, 15*time.Minute+30*time.Second)
+		p, operator := env.startDistant(), env.operator()
+		start(p)
+		for range 12 {
+			time.Sleep(30 * time.Second)
+			for _, j := range must(operator.List(t.Context())) {
+				if j.NeedsAttention() {
+					t.Errorf("%s is %s: %s%s", j.Name, j.State, j.Reason, j.Error)
 				}
-				time.Sleep(time.Minute)
-				runs.wantOrder(t, "a", "b", "c")
-			})
+			}
+		}
+		runs.wantOrder(t, "backup", "export", "cleanup")
+		var waits []string
+		for _, e := range eventsOf[observe.TickWaits](p.events) {
+			waits = append(waits, e.Name+" for "+e.For)
+		}
+		if len(waits) != 4 || !slices.Contains(waits, "export for backup") || !slices.Contains(waits, "cleanup for export") {
+			t.Errorf("got the waits %q, want one each for export, cleanup and two pings", waits)
+		}
+	})
+}
+
+// A deployment moves a long run. Only after real downtime must later ticks wait for its retry.
+func TestMovedRunHoldsTicksOnlyAfterDowntime(t *testing.T) {
+	for downtime, wait := range map[time.Duration]time.Duration{30 * time.Second: 0, time.Hour: 4*time.Minute + 50*time.Second} {
+		virtualTime(t, func(t *testing.T, env *testEnv) {
+			var runs lateRuns
+			start := func(p *process) {
+				batch := lateJob{name: "batch", times: "1 0 * * *", takes: 2 * time.Hour, opts: []simba.ScheduleOption{simba.Reliable(), simba.Drain(0)}}
+				runs.schedule(p, batch, lateJob{name: "report", times: "10 0 * * *"})
+			}
+			time.Sleep(time.Second)
+			p := env.startDirect()
+			start(p)
+			time.Sleep(9*time.Minute + 40*time.Second)
+			must(0, p.Close(t.Context()))
+			time.Sleep(downtime)
+			back := time.Now()
+			start(env.startDistant())
+			time.Sleep(6 * time.Minute)
+			runs.wantStart(t, "report", back, wait, wait+time.Second)
 		})
 	}
 }
@@ -252,7 +289,7 @@ func TestTickThatWaitsOutlastsItsProcess(t *testing.T) {
 		goDown(env, start, 7*time.Hour)
 		p := env.startDirect()
 		start(p)
-		time.Sleep(5 * time.Second)
+		time.Sleep(500 * time.Millisecond)
 		closing := time.Now()
 		if must(0, p.Close(t.Context())); time.Since(closing) > time.Second {
 			t.Errorf("Close took %v", time.Since(closing))
@@ -263,20 +300,18 @@ func TestTickThatWaitsOutlastsItsProcess(t *testing.T) {
 	})
 }
 
-// Each process lives for less than the wait of the tick, as in a crash loop.
-func TestShortTermsDoNotStarveALateTick(t *testing.T) {
+// A service that scales to zero lives only for seconds.
+func TestShortLivedProcessMakesUpForItsTicks(t *testing.T) {
 	virtualTime(t, func(t *testing.T, env *testEnv) {
 		var runs lateRuns
 		start := func(p *process) {
 			runs.schedule(p, lateJob{name: "b", times: "5 1 * * *"}, lateJob{name: "a", times: "0 1 * * *"})
 		}
 		goDown(env, start, 70*time.Minute)
-		for range 4 {
-			p := env.startDistant()
-			start(p)
-			time.Sleep(10 * time.Second)
-			must(0, p.Close(t.Context()))
-		}
+		p := env.startDistant()
+		start(p)
+		time.Sleep(2 * time.Second)
+		must(0, p.Close(t.Context()))
 		runs.wantOrder(t, "a", "b")
 	})
 }

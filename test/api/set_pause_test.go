@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -83,4 +84,54 @@ func TestPauseOfASetCoversLaterEntries(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The resume of the last job ends the pause of the set, and must still skip that job's ticks.
+func TestSetIsResumedJobByJob(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		time.Sleep(time.Minute)
+		v, operator := &invoicing{set: must(env.startDirect().ScheduleSet("invoices"))}, env.operator()
+		v.signUp("acme")
+		v.signUp("globex")
+		must(operator.PauseSet(t.Context(), "invoices", jobs.PauseOptions{Reason: "wrong prices"}))
+		time.Sleep(time.Hour)
+		if _, err := operator.Run(t.Context(), "invoices.acme", jobs.RunOptions{}); !errors.Is(err, simba.ErrPaused) {
+			t.Errorf("a request has got %v, want ErrPaused", err)
+		}
+		for _, c := range []struct{ name, setsReason string }{{"invoices.acme", "wrong prices"}, {"invoices.globex", ""}} {
+			r := must(operator.Resume(t.Context(), c.name, jobs.ResumeOptions{SkipMissed: true}))
+			j := must(operator.List(t.Context(), c.name))[0]
+			if !r.WasPaused || r.Missed != jobs.MissedSkipped || j.State != jobs.OK || j.SetPause.Reason != c.setsReason {
+				t.Errorf("got %+v and %+v, want a resumed job, and the set's reason %q", r, j, c.setsReason)
+			}
+		}
+		v.signUp("initech")
+		time.Sleep(time.Hour)
+		if runs := v.runs.Load(); runs != 3 {
+			t.Errorf("%d runs, want one for each customer", runs)
+		}
+	})
+}
+
+func TestPauseOfAJobOutlastsThatOfItsSet(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		time.Sleep(time.Minute)
+		v, operator := &invoicing{set: must(env.startDirect().ScheduleSet("invoices"))}, env.operator()
+		v.signUp("acme")
+		v.signUp("globex")
+		must(operator.Pause(t.Context(), "invoices.acme", jobs.PauseOptions{For: 90 * time.Minute}))
+		paused := must(operator.PauseSet(t.Context(), "invoices", jobs.PauseOptions{}))
+		time.Sleep(time.Hour)
+		resumed := must(operator.ResumeSet(t.Context(), "invoices", jobs.ResumeOptions{SkipMissed: true}))
+		for _, c := range []jobs.SetChange{paused, resumed} {
+			if !slices.Equal(c.Jobs, []string{"invoices.globex"}) || !slices.Equal(c.Kept, []string{"invoices.acme"}) {
+				t.Errorf("got %+v, want acme to keep its pause", c)
+			}
+		}
+		for want := range int32(2) { // acme makes up for its tick when its own pause has ended
+			if time.Sleep(20 * time.Minute); v.runs.Load() != want {
+				t.Errorf("%d runs, want %d", v.runs.Load(), want)
+			}
+		}
+	})
 }

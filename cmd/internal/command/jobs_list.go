@@ -29,18 +29,22 @@ the members of a group have died, or once --per has missed a period after a week
 without gaps. It is unknown if the store has no current record of its runs. A
 line below the table says why.
 
-A due run may wait for a minute, or for six with cron --failover. A job is also
-overdue if a run has waited for a permit for 12 hours, or if deployments keep
-restarting its delay. A time limit above 12 hours lets a run hold up the next
-for longer, and a run that goes on past its limit counts as a failure.
+A due run may wait for a minute, or for six if it has a durable cron schedule. A
+job is also overdue if a run has waited for a permit for 12 hours, or if
+deployments keep restarting its delay. A time limit above 12 hours lets a run
+hold up the next for longer, and a run that goes on past its limit counts as a
+failure.
 
 A job has the first state that applies: removed, paused, overdue, running,
 waiting, retrying, failed, conflict, unknown, ok. It needs attention if it is
-overdue, has a conflict, or its last result is a failure. A removed job is shown
-only by name. A group has the worst state of its partitions. A failed task
-becomes ok when it keeps running. The result of a frequent schedule that is not
-durable can lag by 45s, or by 10m on Kubernetes, NATS and S3. Times are local,
-and the zone under WHEN is that of the schedule.
+overdue, has a conflict, has failed, or has the pause of a removed line that it
+may be an edit of. A failure counts until a run succeeds for that tick, or for
+one that came after the failure was recorded.
+
+A removed job is shown only by name. A group has the worst state of its
+partitions. A failed task becomes ok when it keeps running. The result of a
+frequent schedule that is not durable can lag by 45s, or by 10m on Kubernetes,
+NATS and S3. Times are local, and the zone under WHEN is that of the schedule.
 
 KIND is schedule, partition, once, group or other: a task, or a schedule that
 keeps no record of its runs. A task is listed only while it is failed or paused.

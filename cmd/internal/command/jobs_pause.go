@@ -16,8 +16,9 @@ import (
 
 const jobsPauseHelp = `Keep the runs of NAME from starting, on all processes and across restarts. NAME
 is a schedule, a task of simba run, a group, a partition or a name of simba once.
-With --all, NAME is a crontab or a set of schedules, and each of its jobs is
-paused, including those that it gets before resume --all.
+With --all, NAME is a crontab or a set of schedules, including the jobs that it
+gets later. A job is paused while its own pause or that of its set is in force.
+Neither command changes the other one.
 
 A scheduled run that is under way goes on; simba stepdown --now stops it. After
 the pause, one run makes up for the ticks in between, unless you resume with
@@ -26,16 +27,14 @@ schedule is stopped. simba once exits with 75, unless its key is complete.
 
 The leader keeps its lease during the pause, and simba jobs run exits with 75. A
 schedule that is not durable makes up only for the ticks of its current term. If
-the command exits with 68, the pause stays stored. If it is interrupted with
---all, repeat it.
+the command exits with 68, the pause stays stored.
 
 The command returns when each leader has confirmed the pause. --json prints an
 object with the fields name, by, reason, since, group and confirmed, and with
 --for also until.
 
-With --all, a job keeps a separate pause, unless that would end sooner. --json
-then prints an object with the fields name, jobs (those that have changed) and
-kept (those with a separate pause).`
+With --all, --json prints an object with the fields name, kept (the jobs with
+their own pause) and jobs (the others).`
 
 // jobsPause has the flags of simba jobs pause.
 type jobsPause struct {

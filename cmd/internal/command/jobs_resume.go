@@ -25,6 +25,8 @@ A line of simba cron --failover always skips the times of a pause. Its waiting
 retry counts as a requested run, but --skip-missed drops it.
 
 With --all, it undoes pause --all. Jobs that were paused separately stay paused.
+Resuming a job by its name also exempts it from the current pause of its set.
+That pause ends when you resume the last job that it holds.
 
 --json prints an object with the fields name, was_paused and requests (those
 that now follow). After a pause, it adds missed (none, runs, skipped or unknown)

@@ -59,7 +59,7 @@ func (t *Table) lines(execute func(context.Context, *Table, *crontab.Job, failov
 		}
 		lines = append(lines, failover.Line{
 			Name: job.InSet(t.file.Name, j.FailoverName), SpreadName: job.InSet(t.file.Name, j.SpreadName),
-			Times: j.Times, Zone: j.Zone, Plan: j.Plan(), Exclusive: j.Options.IsExclusive(),
+			IsNamed: j.IsNamed, Times: j.Times, Zone: j.Zone, Plan: j.Plan(), Exclusive: j.Options.IsExclusive(),
 			Execute: func(ctx context.Context, r failover.Run) error { return execute(ctx, t, j, r) },
 		})
 	}

@@ -79,11 +79,13 @@ func TestPauseOfACrontabCoversEditedAndNewLines(t *testing.T) {
 }
 
 func TestEditedLineKeepsItsPause(t *testing.T) {
-	for _, c := range []struct{ name, edited, program string }{
-		{"an argument", "* * * * * bill -v\n", "bill"},
-		{"its program", "* * * * * charge -v\n", "charge"},
-		{"its times and an argument", "0-59 * * * * bill -v\n", "bill"},
-		{"its name", "# simba: name=money\n* * * * * bill -v\n", "money"},
+	for _, c := range []struct {
+		name, edited, program string
+		isDoubtful            bool
+	}{
+		{"an argument", "* * * * * bill -v\n", "bill", false},
+		{"its program", "* * * * * charge -v\n", "charge", true},
+		{"its times and an argument", "0-59 * * * * bill -v\n", "bill", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			withEachEdit(t, "* * * * * bill\n* * * * * remind\n", func(p *pausing) {
@@ -91,7 +93,7 @@ func TestEditedLineKeepsItsPause(t *testing.T) {
 				p.edit(c.edited + "* * * * * remind -v\n")
 				expectRuns(p.T, p.ran, 2*time.Minute, "00:01 remind -v", "00:02 remind -v")
 				j := p.job(c.program)
-				if j.State != jobs.Paused || j.Pause.Reason != "wrong prices" {
+				if j.State != jobs.Paused || j.Pause.Reason != "wrong prices" || j.NeedsAttention() != c.isDoubtful {
 					p.Fatalf("got %+v, want the pause of the old line", j)
 				}
 				p.check(p.operator.Resume(p.Context(), j.Name, jobs.ResumeOptions{SkipMissed: true}))
@@ -106,6 +108,33 @@ func TestEditedLineKeepsItsPause(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLineWithANewNameIsANewJob(t *testing.T) {
+	withEachEdit(t, "* * * * * bill\n", func(p *pausing) {
+		p.check(p.operator.Pause(p.Context(), p.job("bill").Name, jobs.PauseOptions{}))
+		p.edit("# simba: name=bill-20270101\n* * * * * bill\n")
+		expectRuns(p.T, p.ran, time.Minute, "00:01 bill")
+		p.machine.expectLog("the removed job was paused", 1)
+	})
+}
+
+func TestOperatorConfirmsADoubtfulPause(t *testing.T) {
+	withEachEdit(t, "* * * * * bill\n", func(p *pausing) {
+		old := p.job("bill").Name
+		p.check(p.operator.Pause(p.Context(), old, jobs.PauseOptions{}))
+		p.edit("* * * * * charge\n")
+		expectRuns(p.T, p.ran, time.Minute)
+		if j := p.job("charge"); !j.NeedsAttention() || !strings.Contains(j.Reason, "may be an edit") {
+			p.Errorf("got %+v, want a job that asks for a decision", j)
+		}
+		p.check(p.operator.Pause(p.Context(), p.job("charge").Name, jobs.PauseOptions{}))
+		p.check(p.operator.Resume(p.Context(), old, jobs.ResumeOptions{})) // that job is gone
+		expectRuns(p.T, p.ran, time.Minute)
+		if j := p.job("charge"); j.State != jobs.Paused || j.NeedsAttention() {
+			p.Errorf("got %+v, want an ordinary pause", j)
+		}
+	})
 }
 
 func TestDifferentLineDoesNotInheritAPause(t *testing.T) {

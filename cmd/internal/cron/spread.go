@@ -20,8 +20,8 @@ type spreadMode struct {
 	*Service
 	set *simba.ScheduleSet
 
-	times    failover.Times    // of the jobs in the last table, or at first in the store
-	replaces map[string]string // by job, its [schedule.Options.Replaces]
+	times failover.Times          // of the jobs in the last table, or at first in the store
+	edits map[string]job.LineEdit // by job
 }
 
 func (m *spreadMode) start(ctx context.Context, t *Table) (err error) {
@@ -45,55 +45,53 @@ func (m *spreadMode) start(ctx context.Context, t *Table) (err error) {
 // findReplaced finds the jobs that the new lines of t may be edits of, and whose pauses they take over.
 // It returns the other jobs that t has removed.
 func (m *spreadMode) findReplaced(t *Table) []string {
-	removed, times, replaces := maps.Clone(m.times), failover.Times{}, map[string]string{}
-	for _, l := range t.lines(nil) {
+	lines, removed := t.lines(nil), maps.Clone(m.times)
+	for _, l := range lines {
 		delete(removed, l.SpreadName)
-		times[l.SpreadName] = l.Times
 	}
-	withoutHeir := maps.Clone(removed)
-	for name, when := range times {
-		replaces[name] = m.replaces[name] // a change of the option would restart the schedule
+	withoutHeir, times, edits := maps.Clone(removed), failover.Times{}, map[string]job.LineEdit{}
+	for _, l := range lines {
+		name := l.SpreadName
+		times[name], edits[name] = l.Times, m.edits[name] // a change of the option would restart the schedule
 		if _, isKnown := m.times[name]; !isKnown {
-			replaced := failover.Replaced(name, when, removed)
-			replaces[name] = strings.Join(replaced, " ")
-			for _, old := range replaced {
+			edits[name] = failover.FindEdit(l, name, removed, time.Now())
+			for old := range strings.FieldsSeq(edits[name].Replaces) {
 				delete(withoutHeir, old)
 			}
 		}
 	}
-	m.times, m.replaces = times, replaces
+	m.times, m.edits = times, edits
 	return slices.Sorted(maps.Keys(withoutHeir))
 }
 
 // warnOfPauses warns of those removed jobs that have their own pause. That of the whole crontab covers
 // each new line.
-func (m *spreadMode) warnOfPauses(crontab string, removed []string) {
+func (m *spreadMode) warnOfPauses(removed []string) {
 	if len(removed) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(m.Abort, 5*time.Second)
 	defer cancel()
-	found, err := jobs.Lookup(ctx, m.Client, append(removed, job.AllName(crontab))...)
+	found, err := jobs.Lookup(ctx, m.Client, removed...)
 	if err != nil { // the client logs the trouble of the store
 		return
 	}
-	all := found[len(removed)].Pause
-	for _, j := range found[:len(removed)] {
-		if !j.Pause.Since.IsZero() && !j.Pause.Since.Equal(all.Since) {
+	for _, j := range found {
+		if !j.Pause.Since.IsZero() && j.Pause.Set == "" {
 			m.Log.Warn("simba: "+failover.LostPause, "name", j.Name)
 		}
 	}
 }
 
 func (m *spreadMode) update(t *Table) error {
-	defer m.warnOfPauses(t.file.Name, m.findReplaced(t))
+	defer m.warnOfPauses(m.findReplaced(t))
 	var entries []simba.ScheduleEntry
 	for _, j := range t.Jobs {
 		if j.AtStart() {
 			continue
 		}
-		replaced := m.replaces[job.InSet(t.file.Name, j.Name)]
-		inheritPause := func(o *schedule.Options) { o.Replaces = replaced }
+		edit := m.edits[job.InSet(t.file.Name, j.Name)]
+		inheritPause := func(o *schedule.Options) { o.LineEdit = edit }
 		entries = append(entries, simba.ScheduleEntry{
 			Name: j.Name, When: j.When(), Options: append(j.Options.ForSchedule(), inheritPause),
 			Func: func(ctx context.Context, term *simba.Term) error {

@@ -51,6 +51,7 @@ type Config struct {
 type Job struct {
 	Line      int       // counts from 1
 	Name      string    // unique in the crontab
+	IsNamed   bool      // the comment above has given it Name
 	Times     string    // the cron expression, with one space between its fields
 	Zone      string    // empty for @reboot
 	User      string    // empty unless Config.System is set

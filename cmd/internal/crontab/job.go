@@ -19,7 +19,7 @@ var timeField = regexp.MustCompile(`^[*?0-9][*?0-9,/-]*$`)
 func (p *parser) parseJob(line string) {
 	comment, errorsBefore := p.comment, len(p.Errors)
 	p.comment.clear()
-	j := &Job{Line: p.line, Name: comment.name, Variables: p.variables, Options: p.config.Defaults}
+	j := &Job{Line: p.line, Name: comment.name, IsNamed: comment.name != "", Variables: p.variables, Options: p.config.Defaults}
 	for _, set := range comment.options {
 		set(&j.Options)
 	}

@@ -30,6 +30,7 @@ type Config struct {
 type Line struct {
 	Name        string         // of the job in the store
 	SpreadName  string         // the name that it has without --failover
+	IsNamed     bool           // the file gives it its name
 	Times, Zone string         // of Plan
 	Plan        *schedule.Plan // has the times and the options
 	Exclusive   bool           // it runs under the lease of Name

@@ -50,6 +50,7 @@ type dispatcher struct {
 	loadedAt map[string]moment // by loadKey, since when the file has had a line
 	unloaded []unloadedLine    // the oldest first
 	lines    map[string]*line  // by name
+	switches job.Switches      // without Own; the lines share it
 	claims   cronnote.Claims   // the last ones of this process that the store has confirmed
 	doubtful *dueTick          // its term has ended before the store answered its claim; or nil
 	late     lateRuns
@@ -73,7 +74,7 @@ type termState struct {
 	active    bool             // the term runs the lines
 	listed    []*line          // in the order of the file
 	byControl map[string]*line // the same lines, by the lease of their control
-	all       job.Control      // of [job.AllName], which pauses the lines that are new
+	allStale  bool             // the listener has yet to send the control of the whole crontab
 	due       *dueTick         // while Checking, Claiming or Leaving
 	missing   map[uint64]int   // by process, the rounds in a row in which it had no presence
 }

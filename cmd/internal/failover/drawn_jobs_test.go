@@ -3,6 +3,7 @@ package failover
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/simba-go/simba/schedule/jobs"
@@ -126,6 +127,9 @@ func (s *story) wrongJob(v *version, j jobs.Job, now time.Time) string {
 		return "the last run is missing"
 	case !j.LastSuccess.IsZero() && !slices.ContainsFunc(s.runs[j.Name], isSuccess):
 		return "no run has had that success"
+	case j.Unresolved && s.isResolved(j), !j.Unresolved && j.LastSuccess.After(j.LastFailure) && s.staysOpen(j):
+		return fmt.Sprint("unresolved should be ", !j.Unresolved)
+	case j.Unresolved && strings.HasPrefix(j.Error, "the tick has had no"): // a later failure has replaced its cause
 	case !j.LastFailure.IsZero() && !slices.ContainsFunc(s.runs[j.Name], isFailure) && !slices.ContainsFunc(s.reports[j.Name], isReport):
 		return "no run has had that failure"
 	case j.State == jobs.Failed && j.LastFailure.IsZero() && slices.ContainsFunc(s.runs[j.Name], isLostAgain):
@@ -148,6 +152,29 @@ func (s *story) wrongJob(v *version, j jobs.Job, now time.Time) string {
 	return ""
 }
 
+// endsFailure reports whether a run is a success that ends the failure of j.
+func (e *execution) endsFailure(j jobs.Job) bool {
+	return e.to != forever && e.err == nil && (e.Tick.Equal(j.FailedTick) || e.Tick.After(j.LastFailure))
+}
+
+// isResolved reports whether the store must have a success that ends the failure of j.
+func (s *story) isResolved(j jobs.Job) bool {
+	return slices.ContainsFunc(s.runs[j.Name], func(e *execution) bool {
+		return e.endsFailure(j) && e.to.After(j.LastFailure) && !s.uncertain(e.to).has(e.process.died)
+	})
+}
+
+// staysOpen reports whether no success can have ended the failure of j. A process that is cut off
+// may write a failure after a later success, which then ends it.
+func (s *story) staysOpen(j jobs.Job) bool {
+	for _, p := range s.processes {
+		if around(j.LastFailure, reactionTime).meetsAny(p.outages) {
+			return false
+		}
+	}
+	return !j.FailedTick.IsZero() && !slices.ContainsFunc(s.runs[j.Name], func(e *execution) bool { return e.endsFailure(j) })
+}
+
 // wantedState returns the state of a job whose results are right.
 func wantedState(v *version, j jobs.Job, did results, now time.Time) jobs.State {
 	switch {
@@ -157,7 +184,7 @@ func wantedState(v *version, j jobs.Job, did results, now time.Time) jobs.State 
 		return jobs.Running
 	case j.State == jobs.Retrying && v.options.Attempts > 1: // wrongSequel demands the retry
 		return jobs.Retrying
-	case j.LastFailure.After(j.LastSuccess), did.loss.After(j.LastSuccess):
+	case j.Unresolved, j.LastFailure.After(j.LastSuccess), did.loss.After(j.LastSuccess):
 		return jobs.Failed
 	case did.left.After(j.LastSuccess):
 		return jobs.Unknown

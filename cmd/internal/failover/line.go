@@ -32,12 +32,15 @@ type line struct {
 	timer   actor.Timer // for the next jitter or back-off, or nil
 	totals  totals
 
-	replaced []job.Control // of the lines that an edit may have replaced by this one
+	crontab  *job.Switches // has the pause of the whole crontab
+	edit     job.LineEdit
+	replaced []job.Control // of the lines that edit names
 
 	controlStale bool      // a different process may have added a retry, and the listener is reading it
 	taking       moment    // the pending tick that this process is taking, or zero
 	postponed    moment    // the last tick that this process has made the pending one
 	retrying     moment    // the tick whose retry this process is storing, or zero
+	reportedWait moment    // the last tick whose wait for late runs is in the log
 	late         *lateTick // of the pending tick, or nil
 }
 
@@ -67,17 +70,18 @@ func (l *Line) isDescribedBy(r cronnote.Record) bool {
 	return r.Retired == 0 && sameTimes
 }
 
-func (l *line) pause(now moment) job.Pause { return l.control.Pause.At(milli(now)) }
+// pauses returns the pauses that hold the line at a moment.
+func (l *line) pauses(at moment) job.Pauses {
+	switches := *l.crontab
+	switches.Own = l.control
+	return switches.At(milli(at))
+}
 
 // skips reports whether a pause keeps a tick from running, now or when it was due. now is before
 // tick if the clock has been set back, perhaps into a pause that had ended by then.
 func (l *line) skips(tick, now moment) bool {
-	return l.pause(max(now, tick)).ID != 0 || tick < l.pauseEnd()
-}
-
-// pauseEnd returns the end of the last pause that has one, or zero.
-func (l *line) pauseEnd() moment {
-	return moment(max(l.control.Resumed, l.control.Pause.Until)) * moment(time.Millisecond)
+	p := l.pauses(max(now, tick))
+	return p.IsPaused() || tick < fromMilli(p.Ended)
 }
 
 // versionOf is the same for files that run the same jobs at the same times.
@@ -96,6 +100,8 @@ func digest(text string) string {
 }
 
 func milli(m moment) int64 { return int64(m) / int64(time.Millisecond) }
+
+func fromMilli(ms int64) moment { return moment(ms) * moment(time.Millisecond) }
 
 // timeOf returns the zero time for zero and for never.
 func timeOf(m moment) time.Time {

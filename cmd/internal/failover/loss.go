@@ -41,7 +41,7 @@ func (d *dispatcher) noticeLoss() (unseenFrom moment) {
 // listener sends them again when the lost pauses are back.
 func (d *dispatcher) mayLackPause(ctx actor.Context) bool {
 	return d.env.View().Loss.IsRecent(ctx.Now(), d.env.Timeout) &&
-		slices.ContainsFunc(d.listed, func(l *line) bool { return l.controlStale })
+		(d.allStale || slices.ContainsFunc(d.listed, func(l *line) bool { return l.controlStale }))
 }
 
 // dropDoubted drops the ticks that may have had a run, of the lines without retries, and the

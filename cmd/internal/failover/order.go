@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/simba-go/simba/actor"
+	"github.com/simba-go/simba/internal/schedule"
+	"github.com/simba-go/simba/observe"
 )
 
 // lateRuns keeps ticks apart that a delay has brought together. Under cron, a line may rely on an
@@ -30,6 +32,7 @@ type lateRuns struct {
 // A lateTick is a tick that has started late, and still has runs.
 type lateTick struct {
 	tick    moment
+	name    string // of its first line
 	claimed actor.Instant
 	started actor.Instant // of its last run; in the future while that waits for earlier ticks
 	runs    int
@@ -39,16 +42,16 @@ const (
 	// minLate is the delay from which a start counts as late.
 	minLate = moment(time.Second)
 	// maxBlock is the longest time for which a run blocks later ticks.
-	maxBlock = 5 * time.Minute
+	maxBlock = schedule.MaxLateWait
 	// shortBlock replaces it for lines that were due together with that run, and so cannot rely on it.
 	shortBlock = time.Second
 	// claimMargin is the part of start-within that is kept for the claim.
 	claimMargin = 5 * time.Second
 )
 
-func (o *lateRuns) add(tick moment, now actor.Instant) *lateTick {
+func (o *lateRuns) add(name string, tick moment, now actor.Instant) *lateTick {
 	if n := len(o.ticks); n == 0 || o.ticks[n-1].tick != tick {
-		o.ticks = append(o.ticks, &lateTick{tick: tick, claimed: now, started: now})
+		o.ticks = append(o.ticks, &lateTick{tick: tick, name: name, claimed: now, started: now})
 	}
 	last := o.ticks[len(o.ticks)-1]
 	last.runs++
@@ -92,7 +95,7 @@ func (d *dispatcher) inheritLateRuns(ctx actor.Context, now moment) {
 	for _, l := range d.lines {
 		for _, r := range l.record.Runners {
 			if r.Process != d.process && r.Tick == tick {
-				d.late.inherited = d.late.add(tick, ctx.Now().Add(-age))
+				d.late.inherited = d.late.add(l.Name, tick, ctx.Now().Add(-age))
 				return
 			}
 		}
@@ -105,13 +108,19 @@ func (t *lateTick) blocksFor(tick moment) time.Duration {
 	return min(maxBlock, time.Duration(tick-t.tick)/10*9)
 }
 
-// delay returns how long a tick of a line should wait for the late runs on which it may rely.
-func (o *lateRuns) delay(l *line, tick moment, now actor.Instant) (delay time.Duration) {
-	for _, t := range o.ticks {
-		left := t.started.Add(t.blocksFor(tick)).Sub(now)
+// lateDelay returns how long a tick of a line should wait for the late runs on which it may rely, but
+// at most for limit. It reports the first such wait of the tick.
+func (d *dispatcher) lateDelay(ctx actor.Context, l *line, tick moment, limit time.Duration) (delay time.Duration) {
+	behind := ""
+	for _, t := range d.late.ticks {
+		left := t.started.Add(t.blocksFor(tick)).Sub(ctx.Now())
 		if t.tick < tick && left > delay && l.after(t.tick-1) != t.tick {
-			delay = left
+			delay, behind = left, t.name
 		}
+	}
+	if delay = min(delay, limit); delay > 0 && l.reportedWait != tick {
+		l.reportedWait = tick
+		d.Events(observe.TickWaits{Name: l.Name, Token: d.claims.Token, Tick: int64(tick), For: behind})
 	}
 	return delay
 }
@@ -126,21 +135,21 @@ func (d *dispatcher) claimDelay(ctx actor.Context, due *dueTick, now moment) (de
 	for _, t := range d.late.ticks {
 		delay = max(delay, t.claimed.Add(min(shortBlock, t.blocksFor(due.tick))).Sub(ctx.Now()))
 	}
-	for _, l := range due.lines {
-		delay = max(delay, d.late.delay(l, due.tick, ctx.Now()))
-	}
+	limit := time.Duration(d.late.firstNew - now)
 	for _, l := range d.listed {
-		delay = min(delay, l.patience(l.next, now))
+		limit = min(limit, l.patience(l.next, now))
 	}
-	return min(delay, time.Duration(d.late.firstNew-now))
+	for _, l := range due.lines {
+		delay = max(delay, d.lateDelay(ctx, l, due.tick, limit))
+	}
+	return min(delay, limit)
 }
 
 // startDelay returns how long a claimed tick of a line must still wait. It may be negative. The
 // wait ends halfway to the line's next tick, which would replace this one.
 func (d *dispatcher) startDelay(ctx actor.Context, l *line, tick, now moment) time.Duration {
-	delay := d.late.delay(l, tick, ctx.Now())
-	if delay == 0 {
+	if len(d.late.ticks) == 0 {
 		return 0
 	}
-	return min(delay, l.patience(tick, now), time.Duration(tick+l.gapAfter(tick)/2-now))
+	return d.lateDelay(ctx, l, tick, min(l.patience(tick, now), time.Duration(tick+l.gapAfter(tick)/2-now)))
 }

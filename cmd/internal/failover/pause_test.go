@@ -131,7 +131,10 @@ func TestEditedLineKeepsItsPause(t *testing.T) {
 			machine := edit(edited, entry{name: "remind-0000000b", times: "* * * * *"})
 			c.until("1m10s")
 			c.wantStarts("remind-0000000b 1m0s " + machine)
-			c.wantJob(edited.name, jobs.Paused, "")
+			isCertain := edited.name == "bill-0000000b" && edited.times == file[0].times
+			if j := c.wantJob(edited.name, jobs.Paused, ""); j.NeedsAttention() == isCertain {
+				c.Errorf("got %+v, want attention only for a guess", j)
+			}
 			_, err := c.operator.Resume(c.Context(), "shop."+edited.name, jobs.ResumeOptions{})
 			c.check(err)
 			machine = edit(edited)

@@ -8,6 +8,7 @@ import (
 	"github.com/simba-go/simba/internal/job"
 	"github.com/simba-go/simba/internal/job/cronnote"
 	"github.com/simba-go/simba/internal/job/notestore"
+	"github.com/simba-go/simba/internal/schedule"
 	"github.com/simba-go/simba/observe"
 )
 
@@ -57,7 +58,7 @@ func (d *dispatcher) recordPlan(ctx actor.Context, l *line) {
 		}
 		if max(r.Tick, r.Success, r.Failure) > latest { // they would hide all new results
 			r.Tick, r.Success, r.Failure, r.Error = 0, 0, 0, ""
-			r.Earlier = cronnote.Failure{}
+			r.Earlier, r.Open = cronnote.Failure{}, schedule.OpenFailure{}
 		}
 	})
 }
@@ -151,6 +152,7 @@ func (d *dispatcher) recordResult(ctx actor.Context, m runEnded) {
 		return
 	}
 	d.change(ctx, l, func(r *cronnote.Record) {
+		r.KeepOpenFailure(tick, 0)
 		r.Deaths = job.Deaths{}
 		if r.Success = max(r.Success, now); r.Success >= r.Failure {
 			r.Unfinished = 0

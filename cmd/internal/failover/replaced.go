@@ -11,28 +11,30 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
-	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
 )
 
-// The name of a job follows from its command, so an edit of the command ends one job and begins a
-// different one. An operator who has paused the line still expects it not to run.
-
 // Times has the times of a crontab's jobs, by their names in the store.
 type Times map[string]string
 
-// Replaced returns the removed jobs that a new one may be an edit of: those that share the most
-// with it, first its times and then its program. If there are several, any pause among them counts.
-func Replaced(name, times string, removed Times) (names []string) {
-	best := 1
+// FindEdit returns the removed jobs that a new line may be an edit of: those that share the most with
+// it, first its times and then its program. name is that of its job. A line with the option name is
+// never an edit of a different job.
+func FindEdit(l Line, name string, removed Times, now time.Time) job.LineEdit {
+	const sameProgram, sameTimes = 1, 2
+	if l.IsNamed {
+		return job.LineEdit{}
+	}
+	var names []string
+	best := sameProgram
 	for _, old := range slices.Sorted(maps.Keys(removed)) {
 		likeness := 0
-		if slices.Equal(strings.Fields(removed[old]), strings.Fields(times)) {
-			likeness += 2
+		if slices.Equal(strings.Fields(removed[old]), strings.Fields(l.Times)) {
+			likeness += sameTimes
 		}
 		if programOf(old) == programOf(name) {
-			likeness++
+			likeness += sameProgram
 		}
 		if likeness > best {
 			best, names = likeness, nil
@@ -41,7 +43,7 @@ func Replaced(name, times string, removed Times) (names []string) {
 			names = append(names, old)
 		}
 	}
-	return names
+	return job.LineEdit{Replaces: strings.Join(names, " "), IsCertain: best == sameProgram+sameTimes, At: now.UnixMilli()}
 }
 
 // digestOfCommand matches the end of a name that follows from a command.
@@ -93,30 +95,15 @@ func (d *dispatcher) findReplaced(now moment) {
 		if isRecorded(l) {
 			continue
 		}
-		l.replaced = nil
-		for _, name := range Replaced(l.Name, l.Times, removed) {
+		l.edit, l.replaced = FindEdit(l.Line, l.Name, removed, timeOf(now)), nil
+		for name := range strings.FieldsSeq(l.edit.Replaces) {
 			l.replaced = append(l.replaced, d.lines[name].control)
 			delete(withoutHeir, name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(withoutHeir)) {
-		if pause := d.lines[name].pause(now); pause.ID != 0 && !pause.IsOfSet(d.Name) {
+		if d.lines[name].pauses(now).Own.ID != 0 {
 			d.notify(d.lines[name], LostPause)
-		}
-	}
-}
-
-// inheritance returns the pauses that a line takes over. confirm writes them into its control.
-func (d *dispatcher) inheritance(l *line) job.Inheritance {
-	return job.Inheritance{Name: l.Name, Set: d.Name, All: d.all, Replaced: l.replaced}
-}
-
-// allRead takes the control that pauses the whole crontab.
-func (d *dispatcher) allRead(ctx actor.Context, all job.Control) {
-	changed := all.Pause != d.all.Pause
-	if d.all = all; changed {
-		for _, l := range d.listed {
-			d.serve(ctx, l)
 		}
 	}
 }

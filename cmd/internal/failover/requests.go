@@ -27,15 +27,27 @@ func (d *dispatcher) readControl(ctx actor.Context, l *line) {
 // controlRead takes a control from the listener, and ignores other messages.
 func (d *dispatcher) controlRead(ctx actor.Context, msg actor.Message) {
 	lease, control, ok := operator.Followed(msg, d.term)
-	if ok && lease == job.ControlName(job.AllName(d.Name)) {
-		d.allRead(ctx, control)
+	if !ok {
+		return
 	}
-	if l := d.byControl[lease]; ok && l != nil {
-		hasWaited := d.mayLackPause(ctx)
+	hasWaited := d.mayLackPause(ctx)
+	if l := d.byControl[lease]; l != nil {
 		l.control, l.controlStale = control, false
 		d.serve(ctx, l)
-		if hasWaited {
-			d.advance(ctx)
+	} else if lease == job.ControlName(job.AllName(d.Name)) {
+		d.allRead(ctx, control)
+	}
+	if hasWaited {
+		d.advance(ctx)
+	}
+}
+
+// allRead takes the control that pauses the whole crontab.
+func (d *dispatcher) allRead(ctx actor.Context, all job.Control) {
+	changed := all.Pause != d.switches.Shared.Pause
+	if d.switches.Shared, d.allStale = all, false; changed {
+		for _, l := range d.listed {
+			d.serve(ctx, l)
 		}
 	}
 }
@@ -47,9 +59,11 @@ func (d *dispatcher) answerControl(ctx actor.Context, l *line, now moment) (agai
 	if d.writer.isWriting(job.ControlName(l.Name)) || d.confirm(ctx, l, now) {
 		return again
 	}
-	if pause := l.pause(now); pause.ID != 0 {
-		if pause.Until != 0 {
-			again = ctx.Now().Add(min(time.Duration(l.pauseEnd()-now), time.Minute))
+	if p := l.pauses(now); p.IsPaused() {
+		for _, until := range []int64{p.Own.Until, p.Shared.Until} {
+			if until != 0 {
+				again = min(again, ctx.Now().Add(min(time.Duration(fromMilli(until)-now), time.Minute)))
+			}
 		}
 		return again
 	}
@@ -60,7 +74,7 @@ func (d *dispatcher) answerControl(ctx actor.Context, l *line, now moment) (agai
 		if r.State != job.RequestAccepted {
 			continue
 		}
-		if pause := l.backoffLeft(r, now); pause > 0 && !l.isSkipped(r) {
+		if pause := l.backoffLeft(r, now); pause > 0 && !l.isSkipped(r, now) {
 			again = min(again, ctx.Now().Add(pause))
 			continue
 		}
@@ -72,10 +86,10 @@ func (d *dispatcher) answerControl(ctx actor.Context, l *line, now moment) (agai
 
 // confirm answers a pause, new requests and a cancellation, and reports whether there were any.
 func (d *dispatcher) confirm(ctx actor.Context, l *line, now moment) bool {
-	token, c := d.term.Token(), l.control
+	token, c, pauses := d.term.Token(), l.control, l.pauses(now)
 	var obeyed job.Confirmation
-	if pause := l.pause(now); pause.ID != 0 {
-		obeyed = job.Confirmation{Token: token, Own: pause.ID, Skips: true}
+	if pauses.IsPaused() {
+		obeyed = job.Confirmation{Token: token, Own: pauses.Own.ID, Group: pauses.Shared.ID, Skips: true}
 	}
 	cancels := c.StepDown.Now && c.StepDown.Token == token && c.StepDown.Obeyed != token
 	isNew := func(r job.Request) bool { return r.State == job.RequestNew }
@@ -83,8 +97,8 @@ func (d *dispatcher) confirm(ctx actor.Context, l *line, now moment) bool {
 	case c.Confirmed == obeyed && !cancels && !slices.ContainsFunc(c.Runs, isNew):
 		return false
 	case c.Confirmed == obeyed:
-	case obeyed.Own != 0:
-		d.Events(observe.JobPaused{Name: l.Name, Token: token, By: c.Pause.By, Reason: c.Pause.Reason})
+	case pauses.IsPaused():
+		d.Events(observe.JobPaused{Name: l.Name, Token: token, By: pauses.First().By, Reason: pauses.First().Reason})
 	default:
 		d.Events(observe.JobResumed{Name: l.Name, Token: token})
 	}
@@ -94,9 +108,9 @@ func (d *dispatcher) confirm(ctx actor.Context, l *line, now moment) bool {
 			r.stop(errCancelled)
 		}
 	}
-	inheritance := d.inheritance(l)
+	name, edit, replaced := l.Name, l.edit, l.replaced
 	answer := d.controlWrite(l, nil, func(c *job.Control) {
-		inheritance.ApplyTo(c, milli(now))
+		edit.CarryOver(name, c, replaced, milli(now))
 		c.Confirmed = obeyed
 		if cancels && c.StepDown.Token == token {
 			c.StepDown.Obeyed = token
@@ -121,7 +135,7 @@ func (d *dispatcher) claimRequest(ctx actor.Context, l *line, waiting job.Reques
 	switch {
 	case waiting.Attempt == 0:
 		claimed.Began = timeOf(now).Unix()
-	case l.isSkipped(waiting):
+	case l.isSkipped(waiting, now):
 		claimed = waiting
 		claimed.Cancel()
 	case !l.mayRetry(waiting, now):
@@ -146,17 +160,18 @@ func (d *dispatcher) claimRequest(ctx actor.Context, l *line, waiting job.Reques
 		next.span = moment(l.record.SpanOf(next.tick))
 		d.startOrReturn(ctx, next)
 	}
+	set, all := d.Name, d.switches.Shared
 	d.changeControl(ctx, l, start, func(c *job.Control) {
-		r := c.Find(claimed.ID)
-		if r != nil && r.State == waiting.State && r.Attempt == waiting.Attempt && c.Pause.At(milli(now)).ID == 0 {
+		r, pauses := c.Find(claimed.ID), job.Switches{Own: *c, Shared: all, Set: set}.At(milli(now))
+		if r != nil && r.State == waiting.State && r.Attempt == waiting.Attempt && !pauses.IsPaused() {
 			*r = claimed
 		}
 	})
 }
 
 // isSkipped reports whether r is the retry of a tick that an operator has skipped.
-func (l *line) isSkipped(r job.Request) bool {
-	return r.By == retryLabel && milli(moment(r.Tick)) <= l.control.Skip
+func (l *line) isSkipped(r job.Request, now moment) bool {
+	return r.By == retryLabel && milli(moment(r.Tick)) <= l.pauses(now).Skip
 }
 
 // isRunning reports whether this process has a run for a request.

@@ -65,7 +65,7 @@ var errReturned = errors.New("the run must not start on this process now")
 
 // mustReturn reports whether a run has lost its right to start while it has waited for the store.
 func (d *dispatcher) mustReturn(r *run) bool {
-	return !d.mayStart(r.line) || r.line.pause(d.Wall()).ID != 0
+	return !d.mayStart(r.line) || r.line.pauses(d.Wall()).IsPaused()
 }
 
 // startOrReturn takes waiting work whose claim the store has just confirmed.
@@ -128,7 +128,7 @@ func (d *dispatcher) removeRun(ctx actor.Context, r *run) {
 func (d *dispatcher) serve(ctx actor.Context, l *line) {
 	stopTimer(&l.timer)
 	if l.listed {
-		d.inheritance(l).ApplyTo(&l.control, milli(d.Wall()))
+		l.edit.CarryOver(l.Name, &l.control, l.replaced, milli(d.Wall()))
 	}
 	for _, r := range l.runs {
 		if !r.started && d.mustReturn(r) {

@@ -305,3 +305,24 @@ func TestTimesWaitForARetryUntilItIsSkipped(t *testing.T) {
 		c.wantStarts("sync 4m0s a")
 	})
 }
+
+// The runs of a line overlap, so a slow success can come after the failure of a later time.
+func TestRunThatHadBegunHidesNoFailure(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.start("a", entry{name: "export", times: "1,2,5 0 * * *", command: func(_ context.Context, _ *machine, r Run) error {
+			switch r.Tick.Minute() {
+			case 1:
+				time.Sleep(2 * time.Minute)
+			case 2:
+				return errors.New("disk full")
+			}
+			return nil
+		}})
+		c.until("4m")
+		if j := c.wantJob("export", jobs.Failed, "disk full"); j.FailedTick.Minute() != 2 || !j.Unresolved {
+			c.Errorf("got %+v, want the failure of the second time", j)
+		}
+		c.until("5m10s")
+		c.wantJob("export", jobs.OK, "disk full")
+	})
+}

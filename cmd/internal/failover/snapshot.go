@@ -26,8 +26,8 @@ func (d *dispatcher) publish(l *line) {
 		Name: l.Name, Status: simba.StatusLeader, Token: d.term.Token(), Running: len(r.Runners) > 0,
 		Next: timeOf(l.next), Last: timeOf(t.last), Took: t.took, Runs: t.runs, Failed: t.failed, Skipped: t.skipped,
 		Tick:        simba.Tick{Time: timeOf(r.Tick), First: timeOf(r.FirstTick()), Attempt: r.Attempt},
-		LastSuccess: timeOf(r.Success), LastFailure: timeOf(r.Failure), Failure: r.Error,
-		Paused: l.pause(d.Wall()).ID != 0, OnRequest: l.next == never,
+		LastSuccess: timeOf(r.Success), LastFailure: timeOf(r.Failure), Failure: r.Error, Failing: r.IsFailing(),
+		Paused: l.pauses(d.Wall()).IsPaused(), OnRequest: l.next == never,
 	}
 	due := cmp.Or(r.Unfinished, l.next)
 	for _, runner := range r.Runners {
@@ -41,7 +41,7 @@ func (d *dispatcher) publish(l *line) {
 		due = min(due, r.Pending.Tick)
 	}
 	s.Due = timeOf(due)
-	if r.Failure > r.Success {
+	if s.Failing {
 		s.LastErr = errors.New(r.Error)
 	}
 	d.crontab.snapshots.Store(l.Name, s)

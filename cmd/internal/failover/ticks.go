@@ -82,7 +82,7 @@ func (d *dispatcher) dropBefore(ctx actor.Context, l *line, oldest, now moment, 
 	l.next = l.after(oldest - 1)
 	d.recordPlan(ctx, l)
 	if l.skips(first, now) {
-		first = l.after(max(first, l.pauseEnd()-1))
+		first = l.after(max(first, fromMilli(l.pauses(now).Ended)-1))
 	}
 	if first >= oldest || l.skips(first, now) {
 		return

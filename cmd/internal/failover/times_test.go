@@ -46,6 +46,8 @@ func TestOldTimesAreDroppedAndReported(t *testing.T) {
 		c.wantStarts("patient 2m0s a", "often 9m0s a", "often 12m0s a")
 		c.wantNotices("backup: the run for 2000-01-01 00:01:00 UTC was dropped", "later times before 2000-01-01 00:07:30")
 		c.wantJob("backup", jobs.Failed, "dropped")
+		c.wantJob("often", jobs.Failed, "dropped") // its runs were due already
+		c.until("15m10s")
 		if j := c.wantJob("often", jobs.OK, "dropped"); j.Reason != j.Error {
 			c.Errorf("got the reason %q, want the dropped times", j.Reason)
 		}

@@ -51,7 +51,7 @@ func (d *dispatcher) watch(ctx actor.Context) {
 			m.processes[cronnote.PresenceName(d.Name, process)] = process
 		}
 		// A process that was only cut off may still report a result, or give its tick back.
-		mayReturn := l.listed && l.record.Lost != 0 && l.record.Failure > l.record.Success
+		mayReturn := l.listed && l.record.Lost != 0 && l.record.IsFailing()
 		if len(others) > 0 || mayReturn {
 			m.lines, leases = append(m.lines, l), append(leases, job.RunsName(l.Name))
 		}

@@ -44,6 +44,7 @@ func WriteJobs(w io.Writer, all []jobs.Job) error {
 			lines = append(lines, j.Name+": "+detail)
 		}
 	}
+	lines = append(lines, pausedSets(all)...)
 	if line := backlog(all); line != "" && len(all) > manyJobs {
 		lines = append(lines, line)
 	}
@@ -60,6 +61,19 @@ func WriteJobs(w io.Writer, all []jobs.Job) error {
 	}
 	_, err := fmt.Fprintf(w, "\n%s\n", strings.Join(lines, "\n"))
 	return err
+}
+
+// pausedSets returns a line for each set of jobs that is paused as a whole.
+func pausedSets(all []jobs.Job) (lines []string) {
+	seen := make(map[string]bool)
+	for _, j := range all {
+		if p := j.SetPause; !p.Since.IsZero() && !seen[j.Set] {
+			seen[j.Set] = true
+			const format = "%s: since %s, %v; this also holds new jobs, until simba jobs resume %[1]s --all"
+			lines = append(lines, fmt.Sprintf(format, Printable(j.Set), Time(p.Since.Local()), p))
+		}
+	}
+	return lines
 }
 
 // backlog sums up the jobs that wait for a permit, or returns "" if they hold up no tick. The records
@@ -119,15 +133,19 @@ func details(j jobs.Job, routine bool) (lines []string) {
 	if j.Conflict != "" && j.State != jobs.Conflict {
 		lines = append(lines, string(jobs.Conflict)+": "+Printable(j.Conflict))
 	}
-	unresolved := j.State == jobs.Failed || j.LastFailure.After(j.LastSuccess)
+	unresolved := j.State == jobs.Failed || j.Unresolved || j.LastFailure.After(j.LastSuccess)
 	if unresolved && j.Error != "" && j.Kind != jobs.KindGroup { // a group has the error of a partition
 		lines = append(lines, failure(j))
+		if j.Unresolved {
+			const format = "the last success was for a different tick; to repeat this one: simba jobs run %s --tick %s"
+			lines = append(lines, fmt.Sprintf(format, j.Name, j.FailedTick.Format(time.RFC3339Nano)))
+		}
 	}
 	if routine && awaitsRetryOfTick(j) {
 		pause := j.Next.Sub(j.LastFailure).Round(time.Millisecond)
 		lines = append(lines, fmt.Sprintf("attempt %d is due %v after that failure", j.Attempt+1, pause))
 	}
-	if !j.Pause.Since.IsZero() {
+	if hasSetsLine := j.Pause.Set != "" && j.Pause.Confirmed; !j.Pause.Since.IsZero() && !hasSetsLine {
 		lines = append(lines, fmt.Sprintf("since %s, %v", Time(j.Pause.Since.Local()), j.Pause))
 	}
 	if j.State == jobs.Paused && j.Running {

@@ -146,7 +146,7 @@ func (e Election) operatorGate() *operator.Gate {
 		View: e.View, Events: e.Sink, HasTask: e.HasTask, Scheduled: e.Schedule != nil,
 	}}
 	if e.Set != nil {
-		gate.Set, gate.Replaces = e.Schedule.Plan.Set, strings.Fields(e.Schedule.Plan.Replaces)
+		gate.Set, gate.Edit = e.Schedule.Plan.Set, e.Schedule.Plan.LineEdit
 	}
 	return gate
 }

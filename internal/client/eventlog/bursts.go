@@ -141,7 +141,8 @@ func (b *bursts) classify(about observe.Record, level slog.Level) (kind burstKin
 	case scheduleset.Retired:
 		kind.set = b.largeSetOf(e.Name)
 	case observe.Elected, observe.RequestsFailed, observe.JobResumed,
-		observe.ScheduleChanged, observe.TickAhead, observe.TicksSkipped, observe.PausedTickSkipped, observe.RunLate:
+		observe.ScheduleChanged, observe.TickAhead, observe.TicksSkipped, observe.PausedTickSkipped,
+		observe.TickWaits, observe.RunLate:
 	default:
 		return kind, false
 	}

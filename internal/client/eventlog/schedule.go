@@ -56,6 +56,9 @@ func (l *eventLog) scheduleEvent(r observe.Record) {
 		l.runDraining(r.Kind, e)
 	case observe.DrainEnded:
 		l.drainEnded(e)
+	case observe.TickWaits:
+		l.log.Info("simba: a tick of a schedule waits for the late run of an earlier one",
+			"name", e.Name, "token", e.Token, "tick", at(e.Tick), "for", e.For)
 	case observe.RunLate:
 		l.log.Info("simba: a run of a schedule begins late",
 			"name", e.Name, "token", e.Token, "tick", at(e.Tick), "late", e.Late.Round(time.Second))

@@ -90,6 +90,7 @@ func (r *Record) Fail(at, tick schedule.Moment, by, text string) bool {
 	if at < r.Failure {
 		return false
 	}
+	r.KeepOpenFailure(tick, 0)
 	r.setFailure(Failure{At: at, Tick: tick, By: by, Error: text})
 	if at >= r.Success {
 		r.Unfinished = cmp.Or(r.Unfinished, tick)
@@ -131,6 +132,9 @@ func (r *Record) SetDeaths(process uint64, deaths job.Deaths) {
 func (r *Record) WithdrawLoss(process uint64) {
 	switch process {
 	case r.Lost:
+		if r.Open.Tick == r.FailedTick {
+			r.Open = schedule.OpenFailure{}
+		}
 		r.setFailure(r.Earlier)
 	case r.Earlier.Lost:
 		r.Earlier = Failure{}

@@ -1,7 +1,7 @@
 package operator
 
 import (
-	"cmp"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -25,8 +25,8 @@ type GateConfig struct {
 	// HasTask says that the election has a task, and Scheduled that its host is a schedule.
 	HasTask, Scheduled bool
 	// Set is the name of the set that has the schedule, or empty. Such a schedule needs [SteppedDown].
-	Set      string
-	Replaces []string // jobs of that set whose pause it takes over
+	Set  string
+	Edit job.LineEdit // names the jobs of that set whose pause it takes over
 }
 
 // The messages between a gate and a schedule.
@@ -39,9 +39,8 @@ type (
 		Term    *term.Term
 		Paused  bool  // no run may start
 		Run     bool  // the control may have an open request
-		Skip    int64 // the later [job.Control.Skip] of the name and its group
-		// Resumed is when the last pause of the name or its group has ended, in milliseconds since
-		// 1970, or 0.
+		Skip    int64 // see [job.Pauses]
+		// Resumed is when the last pause has ended, in milliseconds since 1970, or 0.
 		Resumed int64
 		// Cancelled is the id of a request that an operator has cancelled during its run, or 0.
 		Cancelled uint64
@@ -181,31 +180,26 @@ func (g *Gate) controlRead(ctx actor.Context, m controlRead) {
 	}
 	g.changed = true
 	c := job.ParseControl(m.text)
-	if _, isSource := g.controls.sources[m.control]; isSource {
-		g.controls.sources[m.control] = &c
-		return
-	}
+	isFirst := g.controls.read(m.control, c)
 	if m.control != job.ControlName(g.Name) {
-		g.controls.group = &c
 		return
 	}
 	g.confirmer.stored = c.Confirmed // the store may have lost an earlier confirmation
-	if g.controls.own == nil && g.Set != "" && c.StepDown.Obeyed != 0 {
+	if isFirst && g.Set != "" && c.StepDown.Obeyed != 0 {
 		ctx.Send(g.tasks.Host, SteppedDown{Token: c.StepDown.Obeyed})
 	}
-	g.controls.own = &c
 	g.confirmer.unanswered = g.mustStepDown() || g.controls.hasNewRequest()
 }
 
-func (g *Gate) mustStepDown() bool { return g.controls.own.StepDown.AppliesTo(g.term.Token(), g.now()) }
+func (g *Gate) mustStepDown() bool { return g.controls.Own.StepDown.AppliesTo(g.term.Token(), g.now()) }
 
 // pausesAt returns the pauses that are in force. Callbacks cannot be paused.
 func (g *Gate) pausesAt(now int64) job.Confirmation {
-	own, group := g.controls.pausesAt(now)
-	if !g.HasTask || own.ID == 0 && group.ID == 0 {
+	p := g.controls.At(now)
+	if !g.HasTask || !p.IsPaused() {
 		return job.Confirmation{}
 	}
-	return job.Confirmation{Token: g.term.Token(), Own: own.ID, Group: group.ID, Skips: g.Scheduled}
+	return job.Confirmation{Token: g.term.Token(), Own: p.Own.ID, Group: p.Shared.ID, Skips: g.Scheduled}
 }
 
 func (g *Gate) isPaused() bool { return g.pauses.Token != 0 }
@@ -234,19 +228,20 @@ func (g *Gate) obey(ctx actor.Context) {
 // applyPauses reports the start or the end of a pause, and gives a schedule its orders.
 func (g *Gate) applyPauses(ctx actor.Context) {
 	now, wasPaused := g.now(), g.isPaused()
-	g.controls.inheritance(g.GateConfig).ApplyTo(g.controls.own, now) // the confirmation stores that
+	g.Edit.CarryOver(g.Name, &g.controls.Own, g.controls.replaced, now) // the confirmation stores that
 	g.pauses = g.pausesAt(now)
+	pauses := g.controls.At(now)
 	switch {
 	case g.isPaused() && !wasPaused:
-		p := cmp.Or(g.controls.pausesAt(now))
+		p := pauses.First()
 		g.Events(observe.JobPaused{Name: g.Name, Token: g.term.Token(), By: p.By, Reason: p.Reason})
 	case wasPaused && !g.isPaused():
 		g.Events(observe.JobResumed{Name: g.Name, Token: g.term.Token()})
 	}
 	orders := Orders{
 		ReplyTo: ctx.Self(), Term: g.term,
-		Paused: g.isPaused(), Run: g.controls.hasOpenRequest(), Skip: g.controls.skip(),
-		Resumed: g.controls.resumed(now), Cancelled: g.controls.cancelledUnder(g.term.Token()),
+		Paused: g.isPaused(), Run: g.controls.hasOpenRequest(), Skip: pauses.Skip,
+		Resumed: pauses.Ended, Cancelled: g.controls.cancelledUnder(g.term.Token()),
 	}
 	hasOrders := orders.Paused || orders.Run || orders.Skip != 0 || orders.Resumed != 0 || orders.Cancelled != 0
 	if g.Scheduled && (wasPaused || hasOrders) {
@@ -257,8 +252,10 @@ func (g *Gate) applyPauses(ctx actor.Context) {
 }
 
 func (g *Gate) confirm(ctx actor.Context, pauses job.Confirmation) {
-	a := leaderAnswer{token: g.term.Token(), now: g.now(), pauses: pauses, runs: job.RequestRefused}
-	a.inheritance = g.controls.inheritance(g.GateConfig)
+	a := leaderAnswer{
+		token: g.term.Token(), now: g.now(), pauses: pauses, runs: job.RequestRefused,
+		name: g.Name, edit: g.Edit, replaced: slices.Clone(g.controls.replaced),
+	}
 	if g.Scheduled {
 		a.runs = job.RequestAccepted
 	}
@@ -279,7 +276,7 @@ func (g *Gate) amended(ctx actor.Context, m notestore.Amended) {
 	}
 	g.confirmer.written()
 	request := job.ParseControl(m.Text).StepDown
-	g.controls.own.StepDown = request
+	g.controls.Own.StepDown = request
 	if request.Obeyed == g.term.Token() && request != g.obeyed {
 		g.obeyed = request
 		g.obeyStepDown(ctx, request)

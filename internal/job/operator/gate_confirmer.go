@@ -24,11 +24,14 @@ type leaderAnswer struct {
 	pauses job.Confirmation
 	runs   job.RequestState // for each new request
 
-	inheritance job.Inheritance
+	// These are for [job.LineEdit.CarryOver].
+	name     string
+	edit     job.LineEdit
+	replaced []job.Control
 }
 
 func (a leaderAnswer) addTo(c *job.Control) {
-	a.inheritance.ApplyTo(c, a.now)
+	a.edit.CarryOver(a.name, c, a.replaced, a.now)
 	c.Confirmed = a.pauses
 	if c.StepDown.AppliesTo(a.token, a.now) {
 		c.StepDown.Obeyed = a.token

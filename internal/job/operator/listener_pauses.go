@@ -13,18 +13,32 @@ import (
 	"github.com/simba-go/simba/session"
 )
 
-// keptPauses has the pauses that a listener has read, and writes them back if the store may have
-// lost them (ADR 65).
+// keptPauses has the last pause or resume of each control that a listener has read, and writes it
+// back if the store may have lost it (ADR 65).
 //
-// Invariant: no gate gets a control that lacks such a pause because of a reported loss.
+// Invariant: no gate gets a control that lacks such a command because of a reported loss.
 type keptPauses struct {
 	notestore.Env
 	byControl map[string]*keptPause
 }
 
-// keptPause is the pause of one control.
+// pauseState has the fields of a control that a pause and a resume write.
+type pauseState struct {
+	pause         job.Pause
+	resumed, skip int64
+}
+
+// follows reports whether the last pause or resume in c is older than that of s.
+func (s pauseState) follows(c job.Control) bool {
+	if isResumed := s.resumed >= max(s.pause.Since, 1); isResumed {
+		return c.Resumed < s.resumed && c.Pause.Since <= s.resumed
+	}
+	return c.Pause.ID != s.pause.ID && c.Pause.Since <= s.pause.Since && c.Resumed < s.pause.Since
+}
+
+// keptPause is the state of one control.
 type keptPause struct {
-	job.Pause
+	pauseState
 	name    string        // of the job or group
 	version uint64        // of the note that had it
 	seenAt  actor.Instant // the store had it then, or later
@@ -51,11 +65,6 @@ func (k *keptPauses) session() session.Snapshot {
 	return session.Snapshot{}
 }
 
-// precedes reports whether the last pause or resume in c is older than p.
-func precedes(c job.Control, p job.Pause) bool {
-	return c.Pause.ID != p.ID && c.Pause.Since <= p.Since && c.Resumed < p.Since
-}
-
 // accept takes the note of a control from a read that began at sentAt, and reports whether gates
 // may get it. Otherwise a later read decides.
 func (k *keptPauses) accept(ctx actor.Context, control string, note backend.Note, sentAt actor.Instant) bool {
@@ -64,9 +73,9 @@ func (k *keptPauses) accept(ctx actor.Context, control string, note backend.Note
 		return true
 	}
 	c := job.ParseControl(note.Text)
-	if p != nil && precedes(c, p.Pause) {
+	if p != nil && p.follows(c) {
 		k.writeBackIfLost(ctx, control, p)
-		// An operator's resume has a greater version, even if its clock is behind.
+		// An operator's next command has a greater version, even if its clock is behind.
 		if p.writer != nil || note.Version <= p.version && p.unseen < pollsUntilReport {
 			p.vanished = true
 			return false
@@ -76,9 +85,10 @@ func (k *keptPauses) accept(ctx actor.Context, control string, note backend.Note
 		return true
 	}
 	delete(k.byControl, control)
-	if c.Pause.ID != 0 {
+	if c.Pause.ID != 0 || c.Resumed != 0 {
 		stem, _ := job.Stem(control)
-		k.byControl[control] = &keptPause{Pause: c.Pause, name: cmp.Or(c.Name, stem), version: note.Version, seenAt: sentAt}
+		state := pauseState{c.Pause, c.Resumed, c.Skip}
+		k.byControl[control] = &keptPause{pauseState: state, name: cmp.Or(c.Name, stem), version: note.Version, seenAt: sentAt}
 	}
 	return true
 }
@@ -106,11 +116,11 @@ func (k *keptPauses) writeBackIfLost(ctx actor.Context, control string, p *keptP
 	if loss := k.session().Loss; p.writer != nil || loss.At == 0 || loss.At < p.seenAt {
 		return
 	}
-	pause, name := p.Pause, job.HiddenName(p.name, control)
+	kept, name := p.pauseState, job.HiddenName(p.name, control)
 	config := notestore.NoteConfig{Env: k.Env, Name: control, Retry: true, ReplyTo: ctx.Self()}
 	p.writer = ctx.Spawn("amend "+control, notestore.NewAmend(config, job.Change(func(c *job.Control) {
-		if precedes(*c, pause) {
-			c.Name, c.Pause, c.Resumed = name, pause, 0
+		if kept.follows(*c) {
+			c.Name, c.Pause, c.Resumed, c.Skip = name, kept.pause, kept.resumed, max(c.Skip, kept.skip)
 		}
 	})))
 }
@@ -127,7 +137,7 @@ func (k *keptPauses) written(ctx actor.Context, m notestore.Amended, s *subscrib
 		if m.Written { // a different leader may have read the control without the pause
 			ctx.Spawn("request "+control, NewRequest(k.Env, p.name, func(*job.Control) {}, ignoreReply{}))
 		}
-		*p = keptPause{Pause: p.Pause, name: p.name, version: m.Version, seenAt: ctx.Now()}
+		*p = keptPause{pauseState: p.pauseState, name: p.name, version: m.Version, seenAt: ctx.Now()}
 		s.serveAgain(control) // the note may be as a gate has read it, but lack that gate's confirmation
 	}
 }

@@ -1,0 +1,79 @@
+package job
+
+import "cmp"
+
+// AllName returns the name whose [Control] has the last pause of a whole set or crontab. A resume
+// leaves the pause there, and sets its end.
+func AllName(set string) string { return derive(set, "all") }
+
+// IsAllName reports whether name is the [AllName] of a set.
+func IsAllName(name string) bool { return HasRole(name, AllName("")) }
+
+// Switches are the two controls that can pause a job.
+type Switches struct {
+	Own    Control
+	Shared Control // of the job's group, or of the [AllName] of its set
+	Set    string  // empty if the job is in no set
+}
+
+// Pauses is the state of a job's [Switches] at one time. Times are milliseconds since 1970.
+type Pauses struct {
+	Own, Shared Pause // each is zero unless it is in force for the job
+	Ended       int64 // when the last pause that has held the job has ended, or 0
+	Skip        int64 // the [Control.Skip] that applies to the job
+}
+
+// First returns the job's own pause, or else the shared one.
+func (p Pauses) First() Pause { return cmp.Or(p.Own, p.Shared) }
+
+// IsPaused reports whether no run may start.
+func (p Pauses) IsPaused() bool { return p.First().ID != 0 }
+
+// At is the rule for pauses: a job is paused while its own pause or the shared one is in force. A
+// job that was resumed by its name is exempt from the pause that its set had at that time.
+func (s Switches) At(now int64) Pauses {
+	own, shared := s.separate()
+	p := Pauses{Own: own.Pause.At(now), Ended: own.pauseEnd(now), Skip: own.Skip}
+	if s.Set == "" {
+		p.Shared, p.Ended, p.Skip = shared.Pause.At(now), max(p.Ended, shared.pauseEnd(now)), max(p.Skip, shared.Skip)
+		return p
+	}
+	if isExempt := own.Resumed >= shared.Pause.Since; isExempt {
+		return p
+	}
+	p.Shared, p.Ended = s.PauseOfSet(now), max(p.Ended, shared.pauseEnd(now))
+	// The resume of a set skips no tick of a job that has stayed paused.
+	if own.Resumed < shared.Skip && own.Pause.At(shared.Skip).ID == 0 {
+		p.Skip = max(p.Skip, shared.Skip)
+	}
+	return p
+}
+
+// PauseOfSet returns the pause of the job's set that is in force, even if the job is exempt.
+func (s Switches) PauseOfSet(now int64) Pause {
+	if _, shared := s.separate(); s.Set != "" && shared.Resumed == 0 {
+		return shared.Pause.At(now)
+	}
+	return Pause{}
+}
+
+// separate moves a pause that v0.18 or v0.17 has copied from the set back to the set's control.
+// The newer of the two counts. v0.17 has stored only the copies.
+func (s Switches) separate() (own, shared Control) {
+	own, shared = s.Own, s.Shared
+	if own.Pause.IsOfSet(s.Set) {
+		if own.Pause.Since > shared.Pause.Since {
+			shared.Pause, shared.Resumed = own.Pause, 0
+		}
+		own.Pause = Pause{}
+	}
+	return own, shared
+}
+
+// pauseEnd returns when the last pause has ended, by an operator or by its time, or 0.
+func (c Control) pauseEnd(now int64) int64 {
+	if c.Pause.Until > now {
+		return c.Resumed
+	}
+	return max(c.Resumed, c.Pause.Until)
+}
