@@ -228,3 +228,20 @@ func TestPauseOfALineOutlastsALoss(t *testing.T) {
 		}
 	}
 }
+
+// The versions of a note begin again after a loss, so those from before must not win against them.
+func TestPauseAfterALossIsNotOverwritten(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.start("a", entry{name: "report", times: "5 0 * * *"})
+		for range 3 {
+			c.pause("report", 0)
+			_, err := c.operator.Resume(c.Context(), "shop.report", jobs.ResumeOptions{})
+			c.check(err)
+		}
+		c.outage("1m", "1m20s", teststore.NoData())
+		c.until("3m")
+		c.pause("report", 0)
+		c.until("6m")
+		c.wantStarts()
+	})
+}

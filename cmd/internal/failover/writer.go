@@ -121,6 +121,9 @@ func (w *writer) send(ctx actor.Context) {
 		}
 		edit := combine(b.writes)
 		note := notestore.NoteConfig{Env: w.env, Name: b.lease, Known: w.known[b.lease], ReplyTo: ctx.Self()}
+		if _, isControl := edit.(job.Change); isControl && w.env.View().Loss.At != 0 {
+			note.Known = backend.Note{} // a version from before the loss would replace what operators have written since
+		}
 		amend := notestore.NewAmend(note, edit)
 		if i := slices.IndexFunc(b.writes, func(c write) bool { return c.control != "" }); i >= 0 {
 			amend = operator.NewRequest(w.env, b.writes[i].control, edit.(job.Change), ctx.Self())
