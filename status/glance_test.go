@@ -42,6 +42,21 @@ func TestPausedJobIsNotDue(t *testing.T) {
 	}
 }
 
+func TestPageShowsThePauseOfASet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clock := testclock.New(t)
+		store := memory.New(memory.WithClock(clock))
+		p := simbatest.NewCluster(t, store).Start("web-1")
+		set, _ := p.ScheduleSet("shop")
+		set.Update([]simba.ScheduleEntry{{Name: "report", When: simba.Cron("0 3 * * *", "UTC"), Func: untilDone}})
+		time.Sleep(time.Minute)
+		if _, err := jobs.New(store, simba.WithClock(clock)).PauseSet(t.Context(), "shop", jobs.PauseOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		expect(t, get(status.Page(p.Client), "/").Body.String(), "shop : the whole set is paused", "holds new jobs")
+	})
+}
+
 func TestRunThatHoldsUpTicksIsNotGreen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := simbatest.New(t).Start("web-1")

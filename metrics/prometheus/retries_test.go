@@ -108,3 +108,26 @@ func TestSplitIsReportedOnceTheJobSucceeds(t *testing.T) {
 		t.Errorf("the alerts are %v, want SimbaTwoLeaders among them", got)
 	}
 }
+
+// The tick of minute 1 is given up in minute 2, whose own tick then succeeds.
+func TestRunThatWasDueEndsNoAlert(t *testing.T) {
+	t.Parallel()
+	testprogram.Need(t, "promtool")
+	for minutes, fires := range map[time.Duration]bool{8: true, 14: false} {
+		f, _, _ := playFleet(t, func(f *fleet) {
+			run := func(ctx context.Context, _ *simba.Term) error {
+				if simba.TickOf(ctx).Time.Minute() == 1 {
+					time.Sleep(40 * time.Second)
+					return errDatabase
+				}
+				time.Sleep(2 * time.Second)
+				return nil
+			}
+			f.must(f.start("a").Schedule("export", simba.Cron("1,2,9 0 * * *", "UTC"), run, simba.Retry(2, time.Second)))
+			f.run(minutes * time.Minute)
+		})
+		if got := f.fired(t, (minutes-2)*time.Minute); slices.Contains(got, "SimbaTickAbandoned") != fires {
+			t.Errorf("after %d minutes, the alerts are %v", minutes, got)
+		}
+	}
+}

@@ -120,11 +120,28 @@ func (w *world) judgeSchedule(v view) {
 		v.expect(v.NeedsAttention(), "its last run has failed, whatever has happened since")
 	case last.err != nil && v.Durable && !w.wasLost(last.began, last.ended):
 		v.expect(v.State != jobs.OK, "its last run has not succeeded")
+	case last.err == nil && isCalm && v.Unresolved:
+		isEnded := hasEndedFailure(runs, v.FailedTick, v.LastFailure, w.operator.resumed)
+		v.expect(!isEnded, "a success has ended its failure")
 	case last.err == nil && isCalm:
 		v.expect(!v.NeedsAttention(), "nothing has failed")
+		for _, r := range runs {
+			if r.failedByItself() && v.isCalmSince(r.began) {
+				v.expect(hasEndedFailure(runs, r.tick.Time, r.ended, r.ended), "a success hides an earlier failure")
+			}
+		}
 		hasNoResult := len(runs) > 0 && last.ended.IsZero() // stopped by a handover, and then dropped
 		v.expect(v.State != jobs.Unknown || !v.atRest || hasNoResult, "all is known")
 	}
+}
+
+// hasEndedFailure reports whether a run has succeeded since a failure, for its tick or for one that came
+// after the failure and after visible.
+func hasEndedFailure(runs []*run, tick, failed, visible time.Time) bool {
+	return slices.ContainsFunc(runs, func(r *run) bool {
+		isLater := r.tick.Time.After(failed) && r.tick.Time.After(visible)
+		return r.err == nil && r.ended.After(failed) && (r.tick.Time.Equal(tick) || isLater)
+	})
 }
 
 func (w *world) judgeOnce(v view) {

@@ -44,6 +44,7 @@ type cluster struct {
 	began       map[string]time.Duration
 	notices     []string
 	interrupted []observe.RunInterrupted
+	waits       []string // such as "shop.upload for shop.dump"
 	log         strings.Builder
 
 	// onNotice and onLog, unless nil, are told what living machines report.
@@ -213,6 +214,9 @@ func (c *cluster) observe(event observe.Event) {
 	defer c.mu.Unlock()
 	if e, ok := event.(observe.RunInterrupted); ok {
 		c.interrupted = append(c.interrupted, e)
+	}
+	if e, ok := event.(observe.TickWaits); ok {
+		c.waits = append(c.waits, e.Name+" for "+e.For)
 	}
 }
 

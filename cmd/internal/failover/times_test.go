@@ -20,6 +20,11 @@ func TestLateTimesKeepTheirOrder(t *testing.T) {
 			if got := c.startOf("start 2m0s a") - c.startOf("stop 1m0s a"); got/time.Second != gap {
 				c.Errorf("the lines have started %v apart, want %d s", got, gap)
 			}
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			if len(c.waits) != 1 || c.waits[0] != "shop.start for shop.stop" {
+				c.Errorf("got the reports %q, want one of the wait", c.waits)
+			}
 		})
 	}
 }

@@ -118,3 +118,27 @@ func TestPauseBeforeARetry(t *testing.T) {
 		t.Errorf("got %q for the retry of a request", got)
 	}
 }
+
+func TestPausedSetAndOpenFailure(t *testing.T) {
+	at := time.Unix(1801537440, 0).UTC()
+	pause := jobs.Pause{Since: at, By: "alice", Set: "shop", Confirmed: true}
+	held := jobs.Job{Name: "shop.a", Set: "shop", State: jobs.Paused, Pause: pause, SetPause: pause}
+	exempt := jobs.Job{
+		Name: "shop.b", Set: "shop", State: jobs.Running, SetPause: pause,
+		LastFailure: at, LastSuccess: at.Add(time.Second), FailedTick: at, Error: "disk full", Unresolved: true,
+	}
+	for _, all := range [][]jobs.Job{{held, exempt}, {exempt}} {
+		var out strings.Builder
+		if err := WriteJobs(&out, all); err != nil {
+			t.Fatal(err)
+		}
+		for _, part := range []string{
+			`paused by "alice"`, "simba jobs resume shop --all",
+			"tick 2027-02-02T03:04:00Z: disk full", "simba jobs run shop.b --tick 2027-02-02T03:04:00Z",
+		} {
+			if strings.Count(out.String(), part) != 1 {
+				t.Errorf("want %q once in:\n%s", part, &out)
+			}
+		}
+	}
+}

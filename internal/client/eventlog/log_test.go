@@ -179,6 +179,7 @@ func TestLineOfEachEvent(t *testing.T) {
 		{observe.DrainEnded{Name: "n", Token: 7, Took: time.Second, Cancelled: true}, "INFO|the run is cancelled|" + n + " took=1s"},
 		{observe.RunDraining{Name: "n", Token: 7, Limit: 1}, "INFO|waits for a run|" + n + " limit=1ns"},
 		{observe.RunDraining{Name: "n", Token: 7}, "INFO|waits for a run|" + n + " cause=its set moves, edits or removes the job; Drain applies only if the set stops meanwhile"},
+		{observe.TickWaits{Name: "n", Token: 7, For: "m"}, "INFO|waits for the late run|" + n + " " + epoch + " for=m"},
 		{observe.RunOverdue{Name: "n", Token: 7, Took: odd}, "ERROR|ignores its timeout|" + n + " took=1.235s"},
 		{observe.TickMissed{Name: "n", Token: 7, Late: odd}, "WARN|too late|" + n + " late=1.235s"},
 		{observe.ScheduleChanged{Name: "n", Token: 7}, "INFO|have changed|" + n},
