@@ -21,6 +21,7 @@ import (
 type pauseModel struct {
 	from, until time.Time // in between, the name is certainly paused
 	perhaps     time.Time // after that, it is certainly not
+	isOfSet     bool      // it holds only the members that have the schedule in the set
 }
 
 // pause returns the model of a name. The caller holds the judge's lock.
@@ -144,7 +145,7 @@ func (o *operator) pauseSet(ctx context.Context) error {
 	var m *pauseModel
 	o.judge.locked(func() {
 		m = o.pause(scheduleName)
-		*m = pauseModel{perhaps: time.Now().Add(tenYears)}
+		*m = pauseModel{perhaps: time.Now().Add(tenYears), isOfSet: true}
 	})
 	_, err := draw(o.calls.PauseSet)(ctx, setName, jobs.PauseOptions{})
 	if err == nil {

@@ -168,8 +168,9 @@ func (p *program) makeHandover(name string, h *handoverCall, call func() error) 
 // member is the part that one process takes in a schedule, or in a group with a schedule.
 type member struct {
 	*programClient
-	own jobPlan
-	key string
+	own     jobPlan
+	key     string
+	isInSet bool // set before its first run
 
 	// The judge guards these.
 	running map[string]bool
@@ -213,6 +214,7 @@ func (c *programClient) schedule(key string) {
 }
 
 func (m *member) runSet(entry simba.ScheduleEntry) {
+	m.isInSet = true
 	newSet := draw(m.ScheduleSet)
 	if m.roll(m.key+" shared options", 2) == 0 {
 		shared := entry.Options
@@ -350,6 +352,10 @@ func (m *member) run(ctx context.Context, t *simba.Term) (err error) {
 	return m.work(ctx, key)
 }
 
+func (m *member) isHeldBy(p *pauseModel) bool {
+	return p.holdsAt(time.Now().Add(-tolerance)) && (m.isInSet || !p.isOfSet)
+}
+
 // checkStart checks that a run may begin. The caller holds the judge's lock.
 func (m *member) checkStart(ctx context.Context, t *simba.Term, tick simba.Tick) *tickModel {
 	name, plan, now := t.Name(), m.own, time.Now()
@@ -368,7 +374,7 @@ func (m *member) checkStart(ctx context.Context, t *simba.Term, tick simba.Tick)
 	switch {
 	case hasDeadline != (plan.runTimeout > 0), hasDeadline && (deadline.Sub(now)-plan.runTimeout).Abs() > tolerance:
 		fail(sim.FollowsPolicy, fmt.Sprint("its deadline is ", deadline))
-	case m.isValid(t) && (m.pause(name).holdsAt(now.Add(-tolerance)) || m.pause(groupOf(name)).holdsAt(now.Add(-tolerance))):
+	case m.isValid(t) && (m.isHeldBy(m.pause(name)) || m.isHeldBy(m.pause(groupOf(name)))):
 		fail(sim.PauseHolds, "the job is paused")
 	case model.withdrawn:
 		fail(sim.RequestRunsOnce, "the request was withdrawn")

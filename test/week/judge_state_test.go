@@ -111,6 +111,8 @@ func (w *world) judgeSchedule(v view) {
 		v.expect(isRunning == v.Running || w.isRunningLost(runs), "that is not so: see its runs")
 		v.expect(v.State != jobs.Waiting || w.Limit > 0 && !v.atRest, "a permit is free")
 	}
+	// A failure counts although the last result is a success. The last release has no field for that.
+	isOpen := v.NeedsAttention() && v.State != jobs.Overdue && !v.FailedTick.IsZero() && !v.LastFailure.After(v.LastSuccess)
 	switch isCalm := v.isCalmSince(last.began); {
 	case last.failedByItself() && isCalm:
 		v.expect(v.NeedsAttention(), "its last run has failed")
@@ -120,7 +122,7 @@ func (w *world) judgeSchedule(v view) {
 		v.expect(v.NeedsAttention(), "its last run has failed, whatever has happened since")
 	case last.err != nil && v.Durable && !w.wasLost(last.began, last.ended):
 		v.expect(v.State != jobs.OK, "its last run has not succeeded")
-	case last.err == nil && isCalm && v.Unresolved:
+	case last.err == nil && isCalm && isOpen:
 		isEnded := hasEndedFailure(runs, v.FailedTick, v.LastFailure, w.operator.resumed)
 		v.expect(!isEnded, "a success has ended its failure")
 	case last.err == nil && isCalm:

@@ -17,8 +17,10 @@ import (
 const jobsPauseHelp = `Keep the runs of NAME from starting, on all processes and across restarts. NAME
 is a schedule, a task of simba run, a group, a partition or a name of simba once.
 With --all, NAME is a crontab or a set of schedules, including the jobs that it
-gets later. A job is paused while its own pause or that of its set is in force.
-Neither command changes the other one.
+gets later.
+
+A job is paused while its own pause or that of its set is in force. Neither
+command changes the other one.
 
 A scheduled run that is under way goes on; simba stepdown --now stops it. After
 the pause, one run makes up for the ticks in between, unless you resume with

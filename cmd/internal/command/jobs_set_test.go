@@ -86,7 +86,7 @@ func TestPauseOfASetKeepsSeparatePauses(t *testing.T) {
 		e.addSet("a", "b", strings.Repeat("c", 120))
 		e.expect("jobs pause shop.a", 0, `"shop.a" is paused …`)
 		e.expect("jobs pause shop.b --for 1m", 0, `"shop.b" is paused …`)
-		e.expect("jobs pause shop --all", 0, `Jobs of "shop" that are paused: 2.`, kept)
+		e.expect("jobs pause shop --all", 0, `Jobs of "shop" that are paused: 1.`, kept+", shop.b")
 		time.Sleep(2 * time.Minute)
 		e.expect("jobs resume shop", 0, `"shop" was not paused.`, "! simba: …add --all to resume its jobs")
 		e.expect("jobs run shop.b", 75, "! simba: …paused…")
