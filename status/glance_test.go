@@ -53,7 +53,7 @@ func TestPageShowsThePauseOfASet(t *testing.T) {
 		if _, err := jobs.New(store, simba.WithClock(clock)).PauseSet(t.Context(), "shop", jobs.PauseOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		expect(t, get(status.Page(p.Client), "/").Body.String(), "shop : the whole set is paused", "holds new jobs")
+		expect(t, get(status.Page(p.Client), "/").Body.String(), "shop : the set is paused", "holds new jobs")
 	})
 }
 

@@ -54,3 +54,6 @@ func EncodeWithin(size int, value any, texts ...*string) string {
 
 // InDelay begins the reason of a job whose leader waits for its initial delay. A time follows.
 const InDelay = "its leader is in its initial delay until "
+
+// MayWait is the reason of a job whose due run has not started, and is not overdue yet.
+const MayWait = "a run is due, and may be waiting for the late runs of earlier ticks"

@@ -23,7 +23,8 @@ type turn struct {
 	lastStart actor.Instant
 	jobs      []*lateJob    // in the order in which they have joined; the first one has not left
 	waiting   int           // of those
-	limit     actor.Instant // when the last of them stops waiting for earlier runs
+	limit     actor.Instant // of the wait for earlier runs, as the rule gives it
+	latest    actor.Instant // when the last of them starts in any case; its next tick may leave it less time
 	hold      actor.Instant // as they know it; see holdOf
 }
 
@@ -55,30 +56,31 @@ func (b *Backlog) hasUnknown() bool {
 	return b.unknown > 0
 }
 
-// limitBefore returns by when all earlier ticks will have started, or false if they have.
-func (b *Backlog) limitBefore(tick Moment) (limit actor.Instant, found bool) {
+// latestBefore returns by when all earlier ticks will have started, or false if they have.
+func (b *Backlog) latestBefore(tick Moment) (latest actor.Instant, found bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	index, _ := b.find(tick)
 	for _, t := range b.turns[:index] {
-		if t.waiting > 0 && (!found || t.limit > limit) {
-			limit, found = t.limit, true
+		if t.waiting > 0 && (!found || t.latest > latest) {
+			latest, found = t.latest, true
 		}
 	}
-	return limit, found
+	return latest, found
 }
 
-// join adds a job that waits until limit at most.
-func (b *Backlog) join(ctx actor.Context, name string, tick Moment, limit actor.Instant) *lateJob {
+// join adds a waiting job; see [turn] for its limit and its latest start.
+func (b *Backlog) join(ctx actor.Context, name string, tick Moment, limit, latest actor.Instant) *lateJob {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	index, found := b.find(tick)
 	if !found {
-		b.turns = slices.Insert(b.turns, index, &turn{tick: tick, limit: limit})
+		b.turns = slices.Insert(b.turns, index, &turn{tick: tick, limit: limit, latest: latest})
 	}
 	t := b.turns[index]
 	j := &lateJob{name: name, schedule: ctx.Self(), turn: t}
-	t.jobs, t.waiting, t.limit = append(t.jobs, j), t.waiting+1, max(t.limit, limit)
+	t.jobs, t.waiting = append(t.jobs, j), t.waiting+1
+	t.limit, t.latest = max(t.limit, limit), max(t.latest, latest)
 	return j
 }
 

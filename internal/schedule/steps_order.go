@@ -77,7 +77,8 @@ func (s *schedule) joinBacklog(ctx actor.Context, tick Moment) {
 	l, since, late := &s.lateness, s.availableSince(), s.lateBy(ctx, tick)
 	limit, mustWait := since.Add(MaxLateWait), late > 0
 	if !mustWait { // with a limit of its own, each such tick could delay the next one, and so on forever
-		limit, mustWait = s.Backlog.limitBefore(tick)
+		limit, mustWait = s.Backlog.latestBefore(tick)
+		limit = limit.Add(turnSpacing)
 	}
 	if s.Plan.Set == "" && since == s.orders.resumedAt { // only the jobs of a set are resumed together
 		late = min(late, takeoverTime-1)
@@ -85,7 +86,7 @@ func (s *schedule) joinBacklog(ctx actor.Context, tick Moment) {
 	if mustWait {
 		l.notBefore = ctx.Now().Add(firstWait(late, s.Backlog.hasUnknown()))
 		l.limit = min(limit, ctx.Now().Add(s.spareTime(ctx, tick)/2))
-		l.entry = s.Backlog.join(ctx, s.Name, tick, limit)
+		l.entry = s.Backlog.join(ctx, s.Name, tick, limit, l.limit)
 	}
 }
 
@@ -121,7 +122,7 @@ func (s *schedule) enterRetry(ctx actor.Context, tick Moment) {
 	s.leaveBacklog(ctx)
 	wasJustMoved := !s.attempts.retriesFailure() && s.lateBy(ctx, s.attempts.foundRetry) < takeoverTime
 	if s.Plan.isOrdered() && s.lateBy(ctx, tick) > 0 && !wasJustMoved {
-		s.lateness.entry = s.Backlog.join(ctx, s.Name, tick, ctx.Now())
+		s.lateness.entry = s.Backlog.join(ctx, s.Name, tick, ctx.Now(), ctx.Now())
 		s.Backlog.start(ctx, s.lateness.entry)
 	}
 }

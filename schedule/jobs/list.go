@@ -62,8 +62,8 @@ func All(ctx context.Context, c *simba.Client) ([]Job, error) {
 }
 
 // Lookup returns one job for each name, in order, through an open client. It usually makes two calls
-// to the store for up to 100 names, and three for jobs of a set; a group counts with its partitions.
-// A name without a record has [KindOther].
+// to the store for up to 100 names; a group counts with its partitions. A name without a record has
+// [KindOther].
 func Lookup(ctx context.Context, c *simba.Client, names ...string) ([]Job, error) {
 	for _, name := range names {
 		if err := backend.CheckName(name); err != nil {

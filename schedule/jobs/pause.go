@@ -183,7 +183,7 @@ func (p Pause) String() string {
 	case p.Group != "":
 		text = "its group is " + text
 	case p.Set != "":
-		text = "the whole set is " + text
+		text = "the set is " + text
 	}
 	if !p.Until.IsZero() {
 		text += " until " + p.Until.Local().Format("2006-01-02 15:04:05 MST")

@@ -3,7 +3,6 @@ package jobs
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/simba-go/simba"
@@ -145,20 +144,14 @@ func (r reader) jobNotes(ctx context.Context, names ...string) (notes, error) {
 		if l, ok := group.ParseName(name); ok && l.Role == group.RolePartition {
 			leases = append(leases, joinName(l.Group), job.ControlName(l.Group))
 		}
-	}
-	n, err := r.notes(ctx, leases...)
-	if err != nil {
-		return nil, err
-	}
-	r.noteLines(n, names)
-	var ofSets []string
-	for _, name := range names {
-		if set := n.setOf(name); set != "" {
-			ofSets = append(ofSets, job.ControlName(job.AllName(set)))
+		for i, letter := range name { // only the record tells which of these is its set
+			if letter == '.' {
+				leases = append(leases, job.ControlName(job.AllName(name[:i])))
+			}
 		}
 	}
-	controls, err := r.notes(ctx, ofSets...)
-	maps.Copy(n, controls)
+	n, err := r.notes(ctx, leases...)
+	r.noteLines(n, names)
 	return n, err
 }
 

@@ -125,6 +125,8 @@ func (v *verdict) addLine(e evidence, now time.Time) {
 		v.doubt = unconfirmedPause
 	case now.Sub(latest(v.Next, e.resumeSeen())) > lateGrace:
 		v.overdue = "a run is due, and the active process has not started it; see its log"
+	case v.Requests == 0:
+		v.addWait(latest(v.Next, e.resumed), now)
 	}
 	v.addLineRetry(e.control)
 }

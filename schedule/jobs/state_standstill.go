@@ -13,6 +13,8 @@ import (
 const (
 	// startGrace is how long a leader may take to record the start of a run that is due.
 	startGrace = time.Minute
+	// usualStart is how long that takes if nothing holds the run up.
+	usualStart = 10 * time.Second
 	// lateGrace replaces it for a tick that may have to wait for earlier ones.
 	lateGrace = schedule.MaxLateWait + startGrace
 	// maxHoldUp is how long a run may keep the next one waiting, unless its time limit allows more.
@@ -70,6 +72,15 @@ func (v *verdict) checkProgress(e evidence, r schedule.Record, now time.Time) {
 		if delay := describeDelay(e, r, now); delay != "" {
 			v.overdue = "a run is due, but each change of leader begins the delay again: " + delay
 		}
+	case grace == lateGrace:
+		v.addWait(latest(due, v.LastSuccess, e.resumed).Add(r.Slack), now)
+	}
+}
+
+// addWait explains a tick that has not started, although it is due and has a leader.
+func (v *verdict) addWait(due, now time.Time) {
+	if !v.Running && !v.failed && !v.retrying && v.Pause == (Pause{}) && now.Sub(due) > usualStart {
+		v.Reason = job.MayWait
 	}
 }
 

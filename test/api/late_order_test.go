@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -187,7 +188,8 @@ func TestPunctualTickOvertakesNoWaitingOne(t *testing.T) {
 		for range 12 {
 			time.Sleep(30 * time.Second)
 			for _, j := range must(operator.List(t.Context())) {
-				if j.NeedsAttention() {
+				isWaiting := j.Name == "export" && j.Tick.IsZero()
+				if j.NeedsAttention() || isWaiting != (j.Name == "export" && strings.Contains(j.Reason, "may be waiting")) {
 					t.Errorf("%s is %s: %s%s", j.Name, j.State, j.Reason, j.Error)
 				}
 			}

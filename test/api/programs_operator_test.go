@@ -180,7 +180,9 @@ func (o *operator) pauseJob(ctx context.Context, name string) error {
 	})
 	pause, err := draw(o.calls.Pause)(ctx, name, drawFields(opts))
 	if err == nil {
-		o.judge.locked(func() { *m = pauseModel{time.Now(), pause.Since.Add(length - tolerance), time.Now().Add(length)} })
+		o.judge.locked(func() {
+			*m = pauseModel{from: time.Now(), until: pause.Since.Add(length - tolerance), perhaps: time.Now().Add(length)}
+		})
 	}
 	o.checkError(ctx, "Pause of "+name, err)
 	o.sleep(operatorKey, o.lease)

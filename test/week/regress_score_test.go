@@ -124,8 +124,9 @@ func (h history) countTicks(t *tally) {
 }
 
 // countLooks judges the list of jobs in hindsight, by the last tick that was due at each look. A job
-// is healthy if that tick succeeds, and no run has failed or got lost since the last success. It has
-// stopped if it is not running, and that tick never succeeds and has been due for half a minute.
+// is healthy if that tick succeeds, and no run has failed or got lost without a success that ends
+// that failure. It has stopped if it is not running, and that tick never succeeds and has been due
+// for half a minute.
 func (h history) countLooks(t *tally, name string) {
 	ticks := h.dueTicks()
 	for _, l := range h.looks {
@@ -135,7 +136,7 @@ func (h history) countLooks(t *tally, name string) {
 		}
 		last := due[len(due)-1]
 		ended := filter(h.runs, func(r *run) bool { return r.ended.Sub(h.start) < l.at })
-		hasFailed := len(ended) > 0 && !h.succeeds(ended[len(ended)-1])
+		hasFailed := len(ended) > 0 && !h.succeeds(ended[len(ended)-1]) || h.hasOpenFailure(ended)
 		isRunning := len(filter(h.runs, func(r *run) bool { return r.began.Sub(h.start) < l.at })) > len(ended)
 		listed := findJob(l.jobs, name)
 		if len(due) > 1 && !h.hasSuccess(due[len(due)-2].tick) && listed.State != jobs.Overdue {
@@ -149,6 +150,20 @@ func (h history) countLooks(t *tally, name string) {
 			t.silences++
 		}
 	}
+}
+
+// hasOpenFailure reports whether one of the runs has had no success, and those that followed were
+// already due when it was recorded. That was before the next run began.
+func (h history) hasOpenFailure(ended []*run) bool {
+	for i, failed := range ended[:max(len(ended)-1, 0)] {
+		endsIt := func(r *run) bool {
+			return h.succeeds(r) && (r.tick.Time.Equal(failed.tick.Time) || r.tick.Time.Add(time.Second).After(ended[i+1].began))
+		}
+		if !h.succeeds(failed) && !slices.ContainsFunc(ended[i+1:], endsIt) {
+			return true
+		}
+	}
+	return false
 }
 
 // countOvertakers counts the runs that have begun over a second before the first attempt of an older

@@ -16,8 +16,8 @@ import (
 )
 
 const jobsExitCodes = `Exit codes of simba jobs:
-  1      a job that is not paused is overdue or has a conflict, or its last
-         result is a failure
+  1      a job needs attention: it is overdue, has a conflict or has failed, or
+         it has the pause of a removed line that it may be an edit of
   64     the command line is wrong
   66     the store has no such job or key
   68     no process leads NAME, or its leader has not confirmed the request

@@ -66,7 +66,7 @@ func (j *jobsCommands) listCommand() *cobra.Command {
 	var attention bool
 	cmd := j.command("jobs [NAME...]", "Show jobs and their failures; run, cancel, pause or forget them", jobsHelp, jobsExamples, namesOnly,
 		func(ctx context.Context, names []string) error { return j.list(ctx, names, attention) })
-	cmd.Flags().BoolVar(&attention, "attention", false, "show only jobs that have failed or are overdue")
+	cmd.Flags().BoolVar(&attention, "attention", false, "show only jobs that need attention")
 	return cmd
 }
 

@@ -30,6 +30,14 @@ func (s *Service) reportEvent(r observe.Record) {
 	}
 }
 
+// reportWait says why a time does not start. The log of the client omits that by default.
+func (s *Service) reportWait(r observe.Record) {
+	if e, ok := r.Event.(observe.TickWaits); ok {
+		s.Log.Info("simba: the job waits for the late run of an earlier time",
+			"name", e.Name, "tick", time.Unix(0, e.Tick).UTC(), "for", e.For)
+	}
+}
+
 // notifyByName is like notify, for the name of a job in the store.
 func (s *Service) notifyByName(name, format string, args ...any) {
 	t := s.table.Load()

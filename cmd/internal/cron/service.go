@@ -61,6 +61,9 @@ func (s *Service) Run(ctx context.Context, t *Table) (err error) {
 	if t.file.Failover {
 		s.mode = &failoverMode{Service: s}
 	}
+	if err := s.Client.Subscribe(s.reportWait); err != nil {
+		return err
+	}
 	s.table.Store(t)
 	stopStartJobs := s.runStartJobs(t)
 	if err = s.mode.start(ctx, t); err == nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -65,13 +66,21 @@ func WriteJobs(w io.Writer, all []jobs.Job) error {
 
 // pausedSets returns a line for each set of jobs that is paused as a whole.
 func pausedSets(all []jobs.Job) (lines []string) {
-	seen := make(map[string]bool)
+	pauses, exempt := make(map[string]jobs.Pause), make(map[string]int)
 	for _, j := range all {
-		if p := j.SetPause; !p.Since.IsZero() && !seen[j.Set] {
-			seen[j.Set] = true
-			const format = "%s: since %s, %v; this also holds new jobs, until simba jobs resume %[1]s --all"
-			lines = append(lines, fmt.Sprintf(format, Printable(j.Set), Time(p.Since.Local()), p))
+		if !j.SetPause.Since.IsZero() {
+			pauses[j.Set] = j.SetPause
+			if j.Pause.Since.IsZero() {
+				exempt[j.Set]++
+			}
 		}
+	}
+	for _, set := range slices.Sorted(maps.Keys(pauses)) {
+		line := fmt.Sprintf("%s: since %s, %v", Printable(set), Time(pauses[set].Since.Local()), pauses[set])
+		if exempt[set] > 0 {
+			line += fmt.Sprintf("; jobs that were resumed by name, and run: %d", exempt[set])
+		}
+		lines = append(lines, line+"; it also holds new jobs, and simba jobs resume "+Printable(set)+" --all ends it")
 	}
 	return lines
 }
@@ -124,9 +133,9 @@ func cells(j jobs.Job) []string {
 
 // details returns what the table cannot say about a job. routine adds facts that need no action.
 func details(j jobs.Job, routine bool) (lines []string) {
-	inDelay := j.State == jobs.OK && strings.HasPrefix(j.Reason, job.InDelay)
-	isRoutine := j.State == jobs.Waiting || inDelay                // hundreds may wait for one limit, or one delay
-	isNews := j.State != jobs.OK || inDelay || j.Reason == j.Error // a line tells of dropped times
+	isDelayed := j.State == jobs.OK && (strings.HasPrefix(j.Reason, job.InDelay) || j.Reason == job.MayWait)
+	isRoutine := j.State == jobs.Waiting || isDelayed                // hundreds may wait for one limit, or one delay
+	isNews := j.State != jobs.OK || isDelayed || j.Reason == j.Error // a line tells of dropped times
 	if j.Reason != "" && (routine || !isRoutine) && isNews {
 		lines = append(lines, string(j.State)+": "+Printable(j.Reason))
 	}

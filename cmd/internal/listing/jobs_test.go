@@ -133,7 +133,7 @@ func TestPausedSetAndOpenFailure(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, part := range []string{
-			`paused by "alice"`, "simba jobs resume shop --all",
+			`paused by "alice"`, "resumed by name, and run: 1", "simba jobs resume shop --all",
 			"tick 2027-02-02T03:04:00Z: disk full", "simba jobs run shop.b --tick 2027-02-02T03:04:00Z",
 		} {
 			if strings.Count(out.String(), part) != 1 {
