@@ -27,26 +27,32 @@ var exceptions = []exception{
 	// Those runs take the permit of a frequent job, and leave the next process only ticks within their jitter.
 	{entry: lateTicks, score: "minutes of silence about a stopped job", with: "LimitRuns.*" + wakes, plus: 1},
 	{entry: lateTicks, score: "runs that overtake an older tick", with: "Jitter.*" + wakes, plus: 1},
-	// A late run after a resume begins early enough to meet the next deployment.
-	{entry: lateTicks, score: "ticks without a successful run", with: "Pauses:false.*deployment", plus: 1},
-	{entry: lateTicks, score: "seconds of Close", with: "Pauses:false.*deployment", plus: 7},
+	// A run that has waited for a resume or a permit begins early enough for a deployment to cut it off.
+	// In hindsight, its job has then been stopped since the tick.
+	{entry: lateTicks, score: "ticks without a successful run", with: lateInDeployment, plus: 1},
+	{entry: lateTicks, score: "seconds of Close", with: lateInDeployment, plus: 7},
+	{entry: lateTicks, score: "minutes of silence about a stopped job", with: "LimitRuns.*deployment", plus: 7},
 	// A punctual tick overtakes none that waits behind a long run. Its own wait ends after half of its interval.
 	{entry: lateTicks, score: "seconds from ticks to runs", with: `Takes:\d+m\d.*downtime`, plus: 150},
 
 	// Jobs run that the last release has left paused: later ones of a set that was resumed job by job,
-	// and those whose resume a loss has removed. They share the permits of LimitRuns with the others.
+	// and those whose resume a loss has removed. They share the permits of LimitRuns with the others,
+	// which overtake them during their jitter.
 	{entry: twoPauses, score: "ticks without a successful run", with: "LimitRuns.*" + resumedByName, plus: 4},
+	{entry: twoPauses, score: "seconds from ticks to runs", with: "LimitRuns.*" + resumedByName, percent: 10},
 	{entry: twoPauses, score: "runs that overtake an older tick", with: "LimitRuns.*" + resumedByName, plus: 2},
+	{entry: twoPauses, score: "runs that overtake an older tick", with: "Jitter Comes:[1-9].*" + resumedByName, plus: 10},
 	{entry: twoPauses, score: "seconds of Close", with: resumedByName + ".*failover", plus: 60},
 	{entry: twoPauses, score: "calls of the store", with: resumedByName + ".*failover", percent: 10},
 	{entry: twoPauses, score: "calls of the store", with: "Comes:[1-9].*" + resumedByName, percent: 40},
 }
 
 const (
-	lateTicks     = "Late ticks have an order only within a process"
-	twoPauses     = "A job and its set have separate pauses"
-	wakes         = "WakesFor:[1-9]"
-	resumedByName = `Pauses:true Name:set}.*Pauses:false Name:set\.`
+	lateTicks        = "Late ticks have an order only within a process"
+	twoPauses        = "A job and its set have separate pauses"
+	lateInDeployment = "(Pauses:false|LimitRuns).*deployment"
+	wakes            = "WakesFor:[1-9]"
+	resumedByName    = `Pauses:true Name:set}.*Pauses:false Name:set\.`
 )
 
 // exception lets one score grow by a part of its old value, and by a fixed amount.
