@@ -120,7 +120,7 @@ func (s *schedule) spareTime(ctx actor.Context, tick Moment) time.Duration {
 // moved is not late: it has had its time before the later ticks.
 func (s *schedule) enterRetry(ctx actor.Context, tick Moment) {
 	s.leaveBacklog(ctx)
-	wasJustMoved := !s.attempts.retriesFailure() && s.lateBy(ctx, s.attempts.foundRetry) < takeoverTime
+	wasJustMoved := s.lateBy(ctx, s.attempts.foundRetry) < takeoverTime
 	if s.Plan.isOrdered() && s.lateBy(ctx, tick) > 0 && !wasJustMoved {
 		s.lateness.entry = s.Backlog.join(ctx, s.Name, tick, ctx.Now(), ctx.Now())
 		s.Backlog.start(ctx, s.lateness.entry)

@@ -207,23 +207,36 @@ func TestPunctualTickOvertakesNoWaitingOne(t *testing.T) {
 
 // A deployment moves a long run. Only after real downtime must later ticks wait for its retry.
 func TestMovedRunHoldsTicksOnlyAfterDowntime(t *testing.T) {
-	for downtime, wait := range map[time.Duration]time.Duration{30 * time.Second: 0, time.Hour: 4*time.Minute + 50*time.Second} {
+	for _, c := range []struct {
+		downtime, wait time.Duration
+		hasFailed      bool // the run that moves is a retry already
+	}{
+		{30 * time.Second, 0, false},
+		{30 * time.Second, 0, true},
+		{time.Hour, 4*time.Minute + 50*time.Second, false},
+	} {
 		virtualTime(t, func(t *testing.T, env *testEnv) {
 			var runs lateRuns
+			batch := func(ctx context.Context, term *simba.Term) error {
+				if c.hasFailed && simba.TickOf(ctx).Attempt == 1 {
+					return errors.New("disk full")
+				}
+				return runs.task(lateJob{name: "batch", takes: 2 * time.Hour})(ctx, term)
+			}
 			start := func(p *process) {
-				batch := lateJob{name: "batch", times: "1 0 * * *", takes: 2 * time.Hour, opts: []simba.ScheduleOption{simba.Reliable(), simba.Drain(0)}}
-				runs.schedule(p, batch, lateJob{name: "report", times: "10 0 * * *"})
+				must(p.Schedule("batch", simba.Cron("1 0 * * *", "UTC"), batch, simba.Reliable(), simba.Drain(0)))
+				runs.schedule(p, lateJob{name: "report", times: "10 0 * * *"})
 			}
 			time.Sleep(time.Second)
 			p := env.startDirect()
 			start(p)
 			time.Sleep(9*time.Minute + 40*time.Second)
 			must(0, p.Close(t.Context()))
-			time.Sleep(downtime)
+			time.Sleep(c.downtime)
 			back := time.Now()
 			start(env.startDistant())
 			time.Sleep(6 * time.Minute)
-			runs.wantStart(t, "report", back, wait, wait+time.Second)
+			runs.wantStart(t, "report", back, c.wait, c.wait+time.Second)
 		})
 	}
 }

@@ -135,3 +135,26 @@ func TestPauseOfAJobOutlastsThatOfItsSet(t *testing.T) {
 		}
 	})
 }
+
+// After a loss, the pause of a set can be back before the records of its jobs.
+func TestSetWithoutRecordsCanBeResumed(t *testing.T) {
+	virtualTime(t, func(t *testing.T, env *testEnv) {
+		time.Sleep(time.Minute)
+		p, operator := env.startDirect(), env.operator()
+		v := &invoicing{set: must(p.ScheduleSet("invoices"))}
+		v.signUp("acme")
+		must(operator.PauseSet(t.Context(), "invoices", jobs.PauseOptions{}))
+		must(0, p.Close(t.Context()))
+		must(operator.Forget(t.Context(), "invoices.acme", jobs.ForgetOptions{}))
+		must(operator.ResumeSet(t.Context(), "invoices", jobs.ResumeOptions{}))
+		if _, err := operator.ResumeSet(t.Context(), "invoices", jobs.ResumeOptions{}); !errors.Is(err, jobs.ErrNotFound) {
+			t.Errorf("got %v for a set without jobs or a pause, want ErrNotFound", err)
+		}
+		v.set = must(env.startDirect().ScheduleSet("invoices"))
+		v.signUp("globex")
+		time.Sleep(time.Hour)
+		if runs := v.runs.Load(); runs != 2 {
+			t.Errorf("%d runs, want one for each customer", runs)
+		}
+	})
+}
