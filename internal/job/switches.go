@@ -11,7 +11,7 @@ func IsAllName(name string) bool { return HasRole(name, AllName("")) }
 
 // Switches are the two controls that can pause a job.
 type Switches struct {
-	Own    Control
+	Own    Control // of the job
 	Shared Control // of the job's group, or of the [AllName] of its set
 	Set    string  // empty if the job is in no set
 }

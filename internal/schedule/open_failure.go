@@ -6,7 +6,7 @@ package schedule
 
 // An OpenFailure is a tick without a successful run. The zero value is none.
 type OpenFailure struct {
-	Tick Moment `json:"tick"`
+	Tick Moment `json:"tick"` // by the wall clock
 	// At is when it was recorded, by the wall clock. For the ticks in doubt of a paused job, it is the
 	// end of the pause, and the greatest moment until the next run has ended.
 	At Moment `json:"at"`

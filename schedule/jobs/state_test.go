@@ -388,3 +388,24 @@ func TestGroupFailsWhileAPartitionRetries(t *testing.T) {
 		f.wantState("orders", jobs.Failed)
 	})
 }
+
+// The record of a leader follows its control, so a result may be in only one of them.
+func TestOpenFailureAndRequests(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		failed := in(-2 * time.Hour)
+		record := schedule.Record{
+			When: "0 * * * *", Zone: "UTC", Tick: in(-time.Hour), Attempt: 1, Next: in(time.Hour),
+			FailedTick: failed, Failure: in(-time.Minute), Error: "disk full",
+		}
+		f.put("report", job.TickText(int64(record.Tick)))
+		f.put(job.RunsName("report"), record)
+		for tick, want := range map[schedule.Moment]jobs.State{failed: jobs.OK, in(-3 * time.Hour): jobs.Failed} {
+			request := job.Request{ID: 1, Tick: int64(tick), Attempt: 1, State: job.RequestSucceeded, Ended: time.Now().UnixMilli()}
+			f.put(job.ControlName("report"), job.Control{Runs: []job.Request{request}})
+			j := f.wantState("report", want)
+			if j.State = jobs.Running; j.NeedsAttention() != (want == jobs.Failed) {
+				t.Errorf("a further run would change the need for attention of %+v", j)
+			}
+		}
+	})
+}

@@ -195,6 +195,10 @@ func TestPunctualTickOvertakesNoWaitingOne(t *testing.T) {
 			}
 		}
 		runs.wantOrder(t, "backup", "export", "cleanup")
+		isCleanup := func(e observe.RunLate) bool { return e.Name == "cleanup" }
+		if late := eventsOf[observe.RunLate](p.events); !slices.ContainsFunc(late, isCleanup) {
+			t.Errorf("got %+v, want the punctual tick among the late runs", late)
+		}
 		var waits []string
 		for _, e := range eventsOf[observe.TickWaits](p.events) {
 			waits = append(waits, e.Name+" for "+e.For)
