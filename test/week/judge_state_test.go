@@ -123,8 +123,11 @@ func (w *world) judgeSchedule(v view) {
 	case last.err != nil && v.Durable && !w.wasLost(last.began, last.ended):
 		v.expect(v.State != jobs.OK, "its last run has not succeeded")
 	case last.err == nil && isCalm && isOpen:
-		isEnded := hasEndedFailure(runs, v.FailedTick, v.LastFailure, w.operator.resumed)
-		v.expect(!isEnded, "a success has ended its failure")
+		visible := v.LastFailure
+		if strings.Contains(v.Error, "may have lost records") { // ticks in doubt count from the end of a pause
+			visible = w.operator.resumed
+		}
+		v.expect(!hasEndedFailure(runs, v.FailedTick, v.LastFailure, visible), "a success has ended its failure")
 	case last.err == nil && isCalm:
 		v.expect(!v.NeedsAttention(), "nothing has failed")
 		for _, r := range runs {

@@ -17,7 +17,7 @@ const (
 	day           = 24 * time.Hour
 	reportHour    = 3 * time.Hour
 	backoff       = 15 * time.Second
-	lateTickDelay = 30 * time.Second // the longest one of a late tick
+	lateTickDelay = 30 * time.Second // enough for a late tick to start
 )
 
 // world is one week in progress.

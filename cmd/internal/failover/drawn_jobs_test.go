@@ -116,6 +116,7 @@ func (s *story) wrongJob(v *version, j jobs.Job, now time.Time) string {
 		return p.name == j.FailedBy && p.died.Before(now) && e.has(p.died) && e.meetsAny(p.outages)
 	}
 	isReport := func(r report) bool { return r.at.Equal(j.LastFailure) && r.isRecordedAs(j.Error) }
+	hasLostItsCause := j.Unresolved && strings.HasPrefix(j.Error, "the tick has had no") // to a later failure
 	switch {
 	case j.Leader != s.current().process.name, j.When != v.times:
 		return "the leader or the times are wrong"
@@ -129,8 +130,7 @@ func (s *story) wrongJob(v *version, j jobs.Job, now time.Time) string {
 		return "no run has had that success"
 	case j.Unresolved && s.isResolved(j), !j.Unresolved && j.LastSuccess.After(j.LastFailure) && s.staysOpen(j):
 		return fmt.Sprint("unresolved should be ", !j.Unresolved)
-	case j.Unresolved && strings.HasPrefix(j.Error, "the tick has had no"): // a later failure has replaced its cause
-	case !j.LastFailure.IsZero() && !slices.ContainsFunc(s.runs[j.Name], isFailure) && !slices.ContainsFunc(s.reports[j.Name], isReport):
+	case !j.LastFailure.IsZero() && !hasLostItsCause && !slices.ContainsFunc(s.runs[j.Name], isFailure) && !slices.ContainsFunc(s.reports[j.Name], isReport):
 		return "no run has had that failure"
 	case j.State == jobs.Failed && j.LastFailure.IsZero() && slices.ContainsFunc(s.runs[j.Name], isLostAgain):
 		return ""
