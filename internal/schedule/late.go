@@ -16,7 +16,7 @@ const MaxLateWait = 5 * time.Minute
 const (
 	// registrationTime is how long a missed tick waits for the program to register its other jobs.
 	registrationTime = time.Second
-	// takeoverTime is more than an ordinary takeover delays a tick. Such a tick waits only for
+	// An ordinary takeover delays a tick by less than takeoverTime. Such a tick waits only for
 	// findingTime, and only if other schedules do not know their ticks yet.
 	takeoverTime = time.Minute
 	findingTime  = 250 * time.Millisecond

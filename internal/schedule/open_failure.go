@@ -7,8 +7,8 @@ package schedule
 // An OpenFailure is a tick without a successful run. The zero value is none.
 type OpenFailure struct {
 	Tick Moment `json:"tick"` // by the wall clock
-	// At is when it was recorded, by the wall clock. For the ticks in doubt of a paused job, it is the
-	// end of the pause, and the greatest moment until the next run has ended.
+	// At is when it was recorded, by the wall clock. For the ticks in doubt of a paused job, it is
+	// never at first, and the next run that ends replaces that by the end of the pause.
 	At Moment `json:"at"`
 }
 

@@ -55,7 +55,7 @@ func (p PauseOptions) check() error {
 
 // Pause keeps the runs of a job from starting, on all processes and across restarts, until
 // [Operator.Resume]. name is a schedule, a task of Run, a group, a partition or a name of Once. It
-// need not exist yet. A second pause replaces the first. Neither changes the pause of the job's set.
+// need not exist yet. A second pause replaces the first. The pause of the job's set stays as it is.
 //
 // A scheduled run that is under way goes on. After the pause, one run makes up for the ticks in
 // between, unless [ResumeOptions.SkipMissed] is set. A task without a schedule is handed over, and

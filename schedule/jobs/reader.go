@@ -75,7 +75,7 @@ func (n notes) setOf(name string) string {
 	return record.Set
 }
 
-// switches returns the controls that can pause a job of a set, which may be empty.
+// switches returns the controls that can pause a job. set is empty if the job is in no set.
 func (n notes) switches(name, set string) job.Switches {
 	s := job.Switches{Own: n.control(name), Set: set}
 	if set != "" {

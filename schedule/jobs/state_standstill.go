@@ -13,9 +13,9 @@ import (
 const (
 	// startGrace is how long a leader may take to record the start of a run that is due.
 	startGrace = time.Minute
-	// usualStart is how long that takes if nothing holds the run up.
+	// usualStart is how long a leader takes to start a run that does not wait.
 	usualStart = 10 * time.Second
-	// lateGrace replaces it for a tick that may have to wait for earlier ones.
+	// lateGrace replaces startGrace for a tick that may have to wait for earlier ones.
 	lateGrace = schedule.MaxLateWait + startGrace
 	// maxHoldUp is how long a run may keep the next one waiting, unless its time limit allows more.
 	maxHoldUp = 12 * time.Hour
