@@ -21,6 +21,12 @@ func RecordsQuery(prefix, cursor string, limit int) backend.NoteQuery {
 	}
 }
 
+// PrefixOf returns a text with which all names that are derived from name begin.
+func PrefixOf(name string) string {
+	const kept = 60 // characters of a long name
+	return name[:min(len(name), kept)]
+}
+
 // Stem returns the name from which a lease is derived, and whether it is derived at all. For a long
 // name, it returns only the start.
 func Stem(lease string) (name string, ok bool) {

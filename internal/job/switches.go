@@ -57,6 +57,21 @@ func (s Switches) PauseOfSet(now int64) Pause {
 	return Pause{}
 }
 
+// EndPauseOfSet returns the change that ends the pause with an id in the control of an [AllName]. skip
+// drops the ticks that the pause has held.
+func EndPauseOfSet(id uint64, now int64, skip bool) Change {
+	return func(c *Control) {
+		if c.Pause.ID != id || c.Pause.At(now).ID == 0 || c.Resumed != 0 {
+			return
+		}
+		if skip {
+			c.Skip = now
+		}
+		c.Pause.Until = c.Pause.Since       // leaders still need to know which pause has ended
+		c.Resumed = max(now, c.Pause.Since) // this clock may be behind
+	}
+}
+
 // separate moves a pause that v0.18 or v0.17 has copied from the set back to the set's control.
 // The newer of the two counts. v0.17 has stored only the copies.
 func (s Switches) separate() (own, shared Control) {

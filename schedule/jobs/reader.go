@@ -155,12 +155,6 @@ func (r reader) jobNotes(ctx context.Context, names ...string) (notes, error) {
 	return n, err
 }
 
-// prefixOf returns a text with which all names that are derived from name begin.
-func prefixOf(name string) string {
-	const kept = 60 // characters of a long name
-	return name[:min(len(name), kept)]
-}
-
 // pages calls f with each page of the notes that q selects.
 func (r reader) pages(ctx context.Context, q backend.NoteQuery, f func([]backend.NoteEntry) error) error {
 	q.Limit = backend.MaxBatch

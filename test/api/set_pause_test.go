@@ -113,6 +113,48 @@ func TestSetIsResumedJobByJob(t *testing.T) {
 	})
 }
 
+func TestRemovalEndsAnUnusedPauseOfASet(t *testing.T) {
+	for _, c := range []struct {
+		name       string
+		keeps      int  // entries: acme is resumed, and globex and initech are held
+		isReplaced bool // the same list has a new entry
+		otherKeeps bool // a second process has an entry of its own
+		isOver     bool
+	}{
+		{name: "only the resumed job is left", keeps: 1, isOver: true},
+		{name: "a held job is left", keeps: 2},
+		{name: "a new job replaces the held ones", keeps: 1, isReplaced: true},
+		{name: "no job is left"},
+		{name: "a different process has a held job", keeps: 1, otherKeeps: true},
+	} {
+		for _, set := range []string{"invoices", strings.Repeat("n", 120)} {
+			t.Run(c.name+"/"+set[:8], func(t *testing.T) {
+				virtualTime(t, func(t *testing.T, env *testEnv) {
+					time.Sleep(time.Minute)
+					v, operator := &invoicing{set: must(env.startDirect().ScheduleSet(set))}, env.operator()
+					for _, customer := range []string{"acme", "globex", "initech"} {
+						v.signUp(customer)
+					}
+					if c.otherKeeps {
+						(&invoicing{set: must(env.startDirect().ScheduleSet(set))}).signUp("hooli")
+					}
+					must(operator.PauseSet(t.Context(), set, jobs.PauseOptions{}))
+					must(operator.Resume(t.Context(), set+".acme", jobs.ResumeOptions{}))
+					if v.entries = v.entries[:c.keeps]; c.isReplaced {
+						v.signUp("wonka")
+					}
+					must(0, v.set.Update(v.entries))
+					time.Sleep(time.Minute)
+					v.signUp("later")
+					if j := must(operator.List(t.Context(), set+".later"))[0]; (j.State == jobs.OK) != c.isOver {
+						t.Errorf("a later job is %s, and the pause of the set should be over: %t", j.State, c.isOver)
+					}
+				})
+			})
+		}
+	}
+}
+
 func TestPauseOfAJobOutlastsThatOfItsSet(t *testing.T) {
 	virtualTime(t, func(t *testing.T, env *testEnv) {
 		time.Sleep(time.Minute)

@@ -26,7 +26,7 @@ retry counts as a requested run, but --skip-missed drops it.
 
 With --all, it undoes pause --all. Jobs that were paused separately stay paused.
 Resuming a job by its name also exempts it from the current pause of its set.
-That pause ends when you resume the last job that it holds.
+That pause ends when all jobs that are left in the set have been resumed.
 
 --json prints an object with the fields name, was_paused and requests (those
 that now follow). After a pause, it adds missed (none, runs, skipped or unknown)

@@ -34,7 +34,12 @@ func (m *pauseModel) isPaused(line string) bool {
 }
 
 func (m *pauseModel) resume(line string) {
-	if m.until[line], m.exempt[line] = (time.Time{}), true; len(m.exempt) == len(m.until) {
+	m.until[line], m.exempt[line] = time.Time{}, true
+	m.endUnusedPause()
+}
+
+func (m *pauseModel) endUnusedPause() {
+	if len(m.exempt) == len(m.until) {
 		m.setUntil = time.Time{}
 	}
 }
@@ -158,6 +163,7 @@ func (s *pauseStory) take(step pauseStep) {
 			delete(s.until, line)
 		}
 		delete(s.exempt, line) // an edited line is a new job of the set
+		s.endUnusedPause()
 		s.versions[line]++
 		s.backup, s.restarts = nil, step.For == 0
 		s.edit(s.text())

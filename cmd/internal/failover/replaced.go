@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/simba-go/simba"
+	"github.com/simba-go/simba/actor"
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/internal/job"
 )
@@ -81,18 +82,19 @@ func RecordedTimes(ctx context.Context, client *simba.Client, name string, log *
 // LostPause is the warning about a paused job that an edit has removed, and that no new one replaces.
 const LostPause = "the removed job was paused; if its line was only edited, it now runs under a new name, without the pause"
 
+func (d *dispatcher) isRecorded(l *line) bool { return l.record.Set == d.Name && l.record.Retired == 0 }
+
 // findReplaced finds the lines that the file has lost, and whose pauses its new lines take over.
 func (d *dispatcher) findReplaced(now moment) {
-	isRecorded := func(l *line) bool { return l.record.Set == d.Name && l.record.Retired == 0 }
 	removed := Times{}
 	for name, l := range d.lines {
-		if isRecorded(l) && !l.listed {
+		if d.isRecorded(l) && !l.listed {
 			removed[name] = l.record.When
 		}
 	}
 	withoutHeir := maps.Clone(removed)
 	for _, l := range d.listed {
-		if isRecorded(l) {
+		if d.isRecorded(l) {
 			continue
 		}
 		l.edit, l.replaced = FindEdit(l.Line, l.Name, removed, timeOf(now)), nil
@@ -106,4 +108,17 @@ func (d *dispatcher) findReplaced(now moment) {
 			d.notify(d.lines[name], LostPause)
 		}
 	}
+}
+
+// endUnusedPause ends the pause of the crontab if the file has lost lines, and has only exempt ones left.
+func (d *dispatcher) endUnusedPause(ctx actor.Context, now moment) {
+	isRemoved := func(l *line) bool { return d.isRecorded(l) && !l.listed }
+	isHeld := func(l *line) bool { return l.pauses(now).Shared.ID != 0 }
+	pause := d.switches.PauseOfSet(milli(now))
+	if pause.ID == 0 || len(d.listed) == 0 || slices.ContainsFunc(d.listed, isHeld) ||
+		!slices.ContainsFunc(slices.Collect(maps.Values(d.lines)), isRemoved) {
+		return
+	}
+	all := job.AllName(d.Name)
+	d.writer.add(ctx, job.ControlName(all), write{edit: job.EndPauseOfSet(pause.ID, milli(now), false), control: all})
 }

@@ -7,7 +7,7 @@
 //  2. If those have changed, it reads who leads the jobs (survey.go), and orders their queues (steer.go).
 //  3. It offers the jobs above its share (spread.go).
 //  4. It marks the jobs that no process lists (retirement.go), and warns of those that only other
-//     processes list (differences.go).
+//     processes list (differences.go). A mark may end the pause of the set (unused_pause.go).
 //
 // Safety rests on the lease of each job, so a wrong count costs only moves or balance. A process
 // whose run has stalled takes no jobs for a while (stall.go).

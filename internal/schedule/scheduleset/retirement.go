@@ -28,6 +28,7 @@ const (
 type retired struct {
 	open      map[string]bool // false for the jobs that need no further look
 	scanned   bool            // the search is complete
+	hasMarked bool            // at least one job
 	elsewhere []listedElsewhere
 	err       error
 }
@@ -54,8 +55,9 @@ type retirement struct {
 	suspects  map[string]schedule.Moment // see dueSuspects
 	elsewhere []listedElsewhere          // those of them that their holders list
 
-	rereads int
-	wait    uint64 // identifies what the actor waits for
+	rereads   int
+	hasMarked bool
+	wait      uint64 // identifies what the actor waits for
 
 	// A job passes these lists in order, unless it drops out.
 	unchecked []string
@@ -240,7 +242,7 @@ func (r *retirement) marked(ctx actor.Context, a notestore.Amended) error {
 	if a.Err != nil {
 		return a.Err
 	}
-	r.open[r.marking[i].name] = false
+	r.open[r.marking[i].name], r.hasMarked = false, true
 	r.Log(Retired{Name: r.marking[i].name})
 	r.marking = slices.Delete(r.marking, i, i+1)
 	if len(r.marking) == 0 {
@@ -258,6 +260,8 @@ func (r *retirement) stopMarking(ctx actor.Context) {
 
 func (r *retirement) finish(ctx actor.Context, err error) {
 	r.stopMarking(ctx)
-	ctx.Send(r.set, retired{open: r.open, scanned: !r.justLeft && !r.mustScan, elsewhere: r.elsewhere, err: err})
+	ctx.Send(r.set, retired{
+		open: r.open, scanned: !r.justLeft && !r.mustScan, hasMarked: r.hasMarked, elsewhere: r.elsewhere, err: err,
+	})
 	ctx.Stop()
 }

@@ -258,6 +258,9 @@ func (s *set) retired(ctx actor.Context, m retired) {
 	}
 	s.mustScan = s.mustScan && !m.scanned
 	s.entries.retired(m.open)
+	if m.hasMarked && len(s.entries.wanted) > 0 { // a list may be empty by mistake, or only for a moment
+		ctx.Spawn("pause review "+s.Name, &pauseReview{Config: s.Config, wanted: s.entries.wanted})
+	}
 	s.warnOfDifferences(ctx.Now(), m.elsewhere)
 	if m.err == nil {
 		s.adjustWatches(ctx, m.open)
