@@ -69,12 +69,12 @@ func (e *env) reportNoteFailure(err error) {
 // noteConfig configures the note of name, which retries until the term ends.
 func (e *env) noteConfig(ctx actor.Context, name string) notestore.NoteConfig {
 	return notestore.NoteConfig{
-		Env: notestore.Env{
-			Session: e.Session, Store: e.Store, Sink: e.LockSink,
-			Timeout: e.Timeout, MinBackoff: e.MinBackoff,
-		},
-		Name: name, Guard: e.term, CheckGuard: true, Retry: true, ReplyTo: ctx.Self(),
+		Env: e.noteEnv(), Name: name, Guard: e.term, CheckGuard: true, Retry: true, ReplyTo: ctx.Self(),
 	}
+}
+
+func (c *Config) noteEnv() notestore.Env {
+	return notestore.Env{Session: c.Session, Store: c.Store, Sink: c.LockSink, Timeout: c.Timeout, MinBackoff: c.MinBackoff}
 }
 
 // closeNote ends the actor of a note, if there is one.

@@ -15,13 +15,16 @@ type Memory struct {
 	leads atomic.Bool                // the job has a term in this process
 	last  atomic.Pointer[endedTerm]  // nil until a term has taken over the record, and has ended
 	read  atomic.Pointer[readRecord] // nil until this process has read the record of a durable leader
+
+	passedOn atomic.Int64 // the instant of the last loss after which this process has passed a term on
 }
 
 // endedTerm has the notes of a job at the end of a term.
 type endedTerm struct {
-	at     actor.Instant
-	tick   Moment // the last one that the store had confirmed
-	record Record
+	at         actor.Instant
+	validUntil actor.Instant // not after at
+	tick       Moment        // the last one that the store had confirmed
+	record     Record
 }
 
 // readRecord is the record of a job, as a standby or a new leader has read it.

@@ -70,6 +70,9 @@ func (s *schedule) canTakeDetour(ctx actor.Context, wait time.Duration) bool {
 	if s.attempts.retriesFailure() || s.orders.wantRun() {
 		return false // it could return to the process where it has failed (R57a)
 	}
+	if s.isLastLeader() {
+		return false // the others would doubt its waiting tick
+	}
 	left := s.Plan.timeLeft(s.Plan.StartWithin, s.since(ctx, r.Next))
 	if s.hasUnfinishedWork() {
 		age := s.attempts.age(ctx)

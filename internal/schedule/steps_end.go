@@ -28,6 +28,7 @@ func (s *schedule) cancel(ctx actor.Context, m election.CancelTask) {
 	if !s.machine.Apply(ctx, Cancel) {
 		return
 	}
+	s.lossRepair.validUntil = min(ctx.Now(), term.LastDeadline(s.term))
 	s.timetable.forgetTimers()
 	s.snapshot.Next = 0
 	switch {

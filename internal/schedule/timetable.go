@@ -242,6 +242,9 @@ func (t *timetable) take(due dueTick) {
 	}
 }
 
+// firstOpen returns the first tick of a reading, or the one that is owed from before an edit.
+func (t *timetable) firstOpen(m clockReading) Moment { return min(m.tick, cmp.Or(t.owed.tick, m.tick)) }
+
 // takeUntil takes the ticks of a reading up to a moment, if there are any, and returns their span.
 func (t *timetable) takeUntil(m clockReading, until Moment) (first, last Moment, ok bool) {
 	switch {

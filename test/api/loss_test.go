@@ -337,11 +337,12 @@ func TestTicksAroundALoss(t *testing.T) {
 			s.wantAt("23m", "a@10m0s a@20m0s", name, jobs.OK)
 		})
 		// The store may have lost a resume, and the run after it.
-		tell("a tick of a pause before the outage is in doubt", func(s *lossStory) {
-			s.replica("a", work)
+		tell("a tick of a pause before the outage is in doubt without its leader", func(s *lossStory) {
+			a, _ := s.replica("a", work), s.replica("b", work)
 			s.until("15m")
 			must(s.operator.Pause(s.Context(), name, jobs.PauseOptions{}))
 			s.outage("21m", "22m", nil)
+			a.isCutOff.Store(true)
 			s.until("23m")
 			must(s.operator.Resume(s.Context(), name, jobs.ResumeOptions{}))
 			s.wantAt("24m", "a@10m0s", name, jobs.Failed)

@@ -59,6 +59,9 @@ type dispatcher struct {
 	offset   moment   // the wall clock minus the actor's clock, at the last reading
 	termEnd  moment   // of the last term
 	shutdown shutdown
+
+	activeUntil actor.Instant // how long the last term that has run the lines was valid
+	unseenLoss  actor.Instant // the last loss during which this process was not active, or zero
 	termState
 }
 
@@ -189,6 +192,7 @@ func (d *dispatcher) endTerm(ctx actor.Context) {
 // deactivate ends the work on the lines, except for the runs that have started.
 func (d *dispatcher) deactivate(ctx actor.Context) {
 	if d.active {
+		d.activeUntil = min(ctx.Now(), term.LastDeadline(d.term))
 		d.Log.Info("simba: this process is no longer active; its current runs go on", "name", d.Name, "runs", d.runs)
 	}
 	d.active = false

@@ -25,6 +25,9 @@ func (d *dispatcher) noticeLoss() (unseenFrom moment) {
 	loss := d.env.View().Loss
 	isEmpty := d.claims.Former.Token == 0 && loss.Unseen != 0
 	d.afterLoss = afterLoss{loss, isEmpty, map[*line]moment{}}
+	if !loss.Interrupted(d.activeUntil) {
+		d.unseenLoss = loss.At
+	}
 	if !isEmpty {
 		return never
 	}
@@ -44,6 +47,13 @@ func (d *dispatcher) mayLackPause(ctx actor.Context) bool {
 		(d.allStale || slices.ContainsFunc(d.listed, func(l *line) bool { return l.controlStale }))
 }
 
+// mayHaveRun reports whether a loss may hide the start of work that was due at a moment. The process
+// that was active knows what has started.
+func (d *dispatcher) mayHaveRun(loss session.Loss, due moment) bool {
+	at := actor.Instant(due - d.offset)
+	return loss.MayHaveRun(at) && d.unseenLoss != 0 && at <= d.unseenLoss
+}
+
 // dropDoubted drops the ticks that may have had a run, of the lines without retries, and the
 // pending ticks that were lost.
 func (d *dispatcher) dropDoubted(ctx actor.Context, now moment) {
@@ -60,7 +70,7 @@ func (d *dispatcher) dropDoubted(ctx actor.Context, now moment) {
 		if l.next > until || l.hasRetries() {
 			continue
 		}
-		if a.claimsWereLost || a.loss.MayHaveRun(actor.Instant(l.next-d.offset)) {
+		if a.claimsWereLost || d.mayHaveRun(a.loss, l.next) {
 			d.dropBefore(ctx, l, until+1, now, schedule.DoubtedTick)
 		}
 	}

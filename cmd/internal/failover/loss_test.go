@@ -40,6 +40,7 @@ func TestTimesAroundALoss(t *testing.T) {
 		}
 	}
 	jittered := entry{name: "report", times: "2 0 * * *", options: schedule.Options{Jitter: 20 * time.Hour}}
+	briefJitter := entry{name: "report", times: "2 0 * * *", options: schedule.Options{Jitter: time.Minute}}
 	wantDoubt := func(c *cluster) {
 		c.Helper()
 		c.until("4m30s")
@@ -51,6 +52,45 @@ func TestTimesAroundALoss(t *testing.T) {
 			c.start("a", report)
 			c.outage("1m59s", "3m", nil)
 			want(c, jobs.OK, "report 2m0s a")
+		},
+		"the active machine runs a time that waits for its turn": func(c *cluster) {
+			patient := schedule.Options{StartWithin: time.Hour}
+			export := entry{name: "export", times: "1 0 * * *", takes: time.Hour, options: patient}
+			report := entry{name: "report", times: "5 0 * * *", options: patient}
+			c.start("a", export, report).kill()
+			c.until("6m")
+			c.start("b", export, report)
+			c.outage("7m", "8m", nil)
+			c.wantStarts("export 1m0s b")
+			c.until("12m")
+			c.wantStarts("report 5m0s b")
+		},
+		"the active machine does not repeat a time whose start after its jitter is lost": func(c *cluster) {
+			c.start("a", briefJitter)
+			c.outage("3m10s", "4m", c.backupAt("2m0.2s"))
+			c.until("6m")
+			c.wantStarts("report 2m0s a")
+		},
+		"a standby does not repeat it either": func(c *cluster) {
+			a, _ := both(c, briefJitter)
+			c.outage("3m10s", "4m", c.backupAt("2m0.2s"))
+			a.kill()
+			c.until("6m")
+			c.wantStarts("report 2m0s a")
+			if c.startOf("report 2m0s a") > 2*time.Minute+time.Second { // otherwise the backup may have the start
+				c.wantNotices("00:02:00 UTC was dropped: " + schedule.DoubtedTick)
+			}
+		},
+		"a standby runs a time whose jitter has outlasted the start of the outage": func(c *cluster) {
+			a, _ := both(c, entry{name: "report", times: "2 0 * * *", options: schedule.Options{Jitter: 10 * time.Minute}})
+			c.until("2m1s")
+			if len(c.takeStarts()) > 0 || time.Until(c.wantJob("report", jobs.OK, "").Next) < time.Second {
+				return // the jitter is too short for this story
+			}
+			c.outage("2m1s", "4m", nil)
+			a.kill()
+			c.until("13m")
+			c.wantStarts("report 2m0s b")
 		},
 		"a standby makes up for a time of the outage": func(c *cluster) {
 			a, _ := both(c, report)
