@@ -18,22 +18,33 @@ var exceptions = []exception{
 		entry: "A job continues after its store has come back empty",
 		score: "ticks and keys with two runs", with: "Option:Reliable.*Kind:empty restart", plus: 4,
 	},
+	// The paused jobs of a set stay where the step-down of a standby leaves them. Each leader polls for requests.
+	{
+		entry: "A switchover loses no waiting tick",
+		score: "calls of the store", with: "replicaCount [2-9].*Pauses:true Name:set}.*failover", percent: 15,
+	},
 	// Until the session has ended, each of three callers asks a silent store twice, and waits for 5 s.
 	{entry: "Limiters in an outage", score: "seconds that requests wait", with: "Call:Allow.*Fault:hangs", plus: 30},
 
 	// A process that wakes for seconds begins its late runs, and its Close cuts the long ones off.
-	{entry: lateTicks, score: "ticks without a successful run", with: wakes, plus: 2},
-	{entry: lateTicks, score: "seconds of Close", with: wakes, plus: 21},
+	{entry: lateTicks, score: "ticks without a successful run", with: longRun + ".*" + wakes, plus: 2},
+	{entry: lateTicks, score: "seconds of Close", with: longRun + ".*" + wakes, plus: 21},
 	// Those runs take the permit of a frequent job, and leave the next process only ticks within their jitter.
-	{entry: lateTicks, score: "minutes of silence about a stopped job", with: "LimitRuns.*" + wakes, plus: 1},
-	{entry: lateTicks, score: "runs that overtake an older tick", with: "Jitter.*" + wakes, plus: 1},
+	{entry: lateTicks, score: "minutes of silence about a stopped job", with: longRun + " Option:LimitRuns.*" + wakes, plus: 1},
+	{entry: lateTicks, score: "runs that overtake an older tick", with: longRun + " Option:Jitter.*" + wakes, plus: 1},
 	// A run that has waited for a resume or a permit begins early enough for a deployment to cut it off.
 	// In hindsight, its job has then been stopped since the tick.
 	{entry: lateTicks, score: "ticks without a successful run", with: lateInDeployment, plus: 1},
 	{entry: lateTicks, score: "seconds of Close", with: lateInDeployment, plus: 7},
-	{entry: lateTicks, score: "minutes of silence about a stopped job", with: "LimitRuns.*deployment", plus: 7},
+	{entry: lateTicks, score: "minutes of silence about a stopped job", with: longRun + " Option:LimitRuns.*deployment", plus: 7},
 	// A punctual tick overtakes none that waits behind a long run. Its own wait ends after half of its interval.
-	{entry: lateTicks, score: "seconds from ticks to runs", with: `Takes:\d+m\d.*downtime`, plus: 150},
+	{entry: lateTicks, score: "seconds from ticks to runs", with: behindALateRun, plus: 150},
+
+	// All processes start after a loss, and doubt the ticks of a pause. The run that follows was already due.
+	{
+		entry: "A run that was already due hides no failure",
+		score: "minutes of attention for a healthy job", with: "Pauses:false.*failover.*downtime", plus: 5,
+	},
 
 	// Jobs run that the last release has left paused: later ones of a set that was resumed job by job,
 	// and those whose resume a loss has removed. They share the permits of LimitRuns with the others,
@@ -50,7 +61,9 @@ var exceptions = []exception{
 const (
 	lateTicks        = "Late ticks have an order only within a process"
 	twoPauses        = "A job and its set have separate pauses"
-	lateInDeployment = "(Pauses:false|LimitRuns).*deployment"
+	longRun          = `Takes:(\d\ds|\d+m\d+s)` // it outlasts the default drain
+	lateInDeployment = longRun + "( Option:LimitRuns|.*Pauses:false).*deployment"
+	behindALateRun   = `(Every:5 .*Takes:([5-9]|\d\d)m\d|Takes:([5-9]|\d\d)m\d.*Every:5 ).*downtime {At:\S+ For:([5-9]|\d\d)m\d`
 	wakes            = "WakesFor:[1-9]"
 	resumedByName    = `Pauses:true Name:set}.*Pauses:false Name:set\.`
 )
