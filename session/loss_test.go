@@ -179,6 +179,22 @@ func TestLossMayHideOnlyEarlierTicks(t *testing.T) {
 	}
 }
 
+func TestLossInterruptsOnlyTermsThatLastUntilItsOutage(t *testing.T) {
+	for name, tt := range map[string]struct {
+		loss       session.Loss
+		validUntil actor.Instant
+		want       bool
+	}{
+		"no loss":           {session.Loss{}, 5, false},
+		"before the loss":   {session.Loss{At: 20}, 19, false},
+		"until the loss":    {session.Loss{At: 20}, 20, true},
+		"before the outage": {session.Loss{At: 20, Unreachable: 10}, 9, false},
+		"until the outage":  {session.Loss{At: 20, Unreachable: 10}, 10, true},
+	} {
+		check(t, name, tt.loss.Interrupted(tt.validUntil), tt.want)
+	}
+}
+
 func TestLossIsRecentUntilTwoLeasesAfterGrantsResume(t *testing.T) {
 	for name, tt := range map[string]struct {
 		loss session.Loss

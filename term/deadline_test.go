@@ -42,6 +42,21 @@ func TestPassedDeadlineStaysPassed(t *testing.T) {
 	}
 }
 
+func TestLastDeadlineOutlastsTheTerm(t *testing.T) {
+	clock := &manualClock{}
+	d := term.NewDeadline(clock, 100)
+	own := term.New("report", "session", 1, d)
+	if at := term.LastDeadline(own); at != 100 {
+		t.Errorf("got %d, want 100", at)
+	}
+	d.Extend(200)
+	clock.advance(500)
+	d.Extend(1000) // too late
+	if at := term.LastDeadline(own); at != 200 {
+		t.Errorf("got %d, want 200", at)
+	}
+}
+
 func TestExtendMovesADeadlineBothWays(t *testing.T) {
 	clock := &manualClock{}
 	d := term.NewDeadline(clock, 100)
