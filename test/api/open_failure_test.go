@@ -57,9 +57,11 @@ func TestRunThatWasDueHidesNoFailure(t *testing.T) {
 // A switchover during a pause leaves ticks in doubt, and a late run follows the resume.
 func TestLateRunHidesNoTickInDoubt(t *testing.T) {
 	tellLoss(t, "switchover", func(s *lossStory) {
-		s.replica("a", scheduled(tenMinutes))
+		first := s.replica("first", scheduled(tenMinutes))
 		must(s.operator.Pause(s.Context(), "set.job", jobs.PauseOptions{}))
 		s.outage("15m", "16m", nil)
+		first.isCutOff.Store(true)
+		s.replica("a", scheduled(tenMinutes))
 		s.until("26m")
 		must(s.operator.Resume(s.Context(), "set.job", jobs.ResumeOptions{}))
 		s.wantAt("29m", "a@20m0s", "set.job", jobs.Failed)
