@@ -78,23 +78,29 @@ func (s *story) noteRun(job string, tick time.Time) error {
 	return errors.Join(err, file.Close())
 }
 
+// readRuns returns the tick of each run so far, by the job.
+func (s *story) readRuns() map[string][]time.Time {
+	text, err := os.ReadFile(s.runsPath())
+	must(s, err)
+	runs := make(map[string][]time.Time)
+	for line := range strings.Lines(string(text)) {
+		job, stamp, _ := strings.Cut(strings.TrimSpace(line), " ")
+		tick, err := time.Parse(time.RFC3339, stamp)
+		must(s, err)
+		runs[job] = append(runs[job], tick)
+	}
+	return runs
+}
+
 // observe brings the runs, the jobs and the terms in the facts up to date.
 func (s *story) observe() {
 	must(s, persist(s.Context(), stagePatience, func(ctx context.Context) (err error) {
 		s.facts.jobs, err = s.listJobs(ctx)
 		return err
 	}))
-	text, err := os.ReadFile(s.runsPath())
+	terms, err := readJournals(s.dir)
 	must(s, err)
-	s.facts.tick, s.facts.runs = s.tick, make(map[string][]time.Time)
-	for line := range strings.Lines(string(text)) {
-		job, stamp, _ := strings.Cut(strings.TrimSpace(line), " ")
-		tick, err := time.Parse(time.RFC3339, stamp)
-		must(s, err)
-		s.facts.runs[job] = append(s.facts.runs[job], tick)
-	}
-	s.facts.terms, err = readJournals(s.dir)
-	must(s, err)
+	s.facts.tick, s.facts.runs, s.facts.terms = s.tick, s.readRuns(), terms
 }
 
 // timeGrants notes how long after since each replica gets a free name.

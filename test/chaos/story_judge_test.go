@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/schedule/jobs"
 )
 
@@ -17,11 +18,15 @@ const (
 	// grantMargin is the time beyond a lease duration in which clients must reconnect and ask
 	// again. It is below a lease duration, so that a second wait fails the story.
 	grantMargin = 4 * time.Second
+	// longLeaseWait is for how long a living process with a long lease may stop grants.
+	longLeaseWait = 2 * simba.DefaultLease
+	storyJitter   = 15 * time.Second
 )
 
-// The names of the lock and the jobs.
+// The names of the lock, the limit of runs and the jobs.
 const (
 	storyLock   = "lock"
+	storyLimit  = "runs"
 	defaultJob  = "default"
 	reliableJob = "reliable"
 	cronJob     = "shop.line"
@@ -35,6 +40,8 @@ type storyFacts struct {
 	terms []term                 // of the lock, and of the schedules' leaders
 	runs  map[string][]time.Time // the tick of each run, by the job
 	jobs  map[string]jobs.Job    // from simba jobs, at the end
+	// earlyRuns has those of the runs that began before the outage ended.
+	earlyRuns map[string][]time.Time
 	// waits has the time from the store's return until each thing that needs a grant has worked
 	// again.
 	waits    map[string]time.Duration
@@ -43,14 +50,18 @@ type storyFacts struct {
 
 // judgeStory returns an error for each rule that the facts break.
 func judgeStory(row storyRow, p promise, f storyFacts) error {
-	return errors.Join(check(f.terms), judgeGrants(p, f), judgeJobs(row, p, f))
+	return errors.Join(check(f.terms), judgeGrants(row, p, f), judgeJobs(row, p, f))
 }
 
-func judgeGrants(p promise, f storyFacts) (err error) {
+func judgeGrants(row storyRow, p promise, f storyFacts) (err error) {
+	limit := storyLease
+	if row.replicas == longLease {
+		limit = longLeaseWait
+	}
 	for what, wait := range f.waits {
-		if wait > storyLease+grantMargin {
+		if wait > limit+grantMargin {
 			err = errors.Join(err, fmt.Errorf("grants resume late: %s took %v, want at most %v and a margin of %v",
-				what, wait.Round(100*time.Millisecond), storyLease, grantMargin))
+				what, wait.Round(100*time.Millisecond), limit, grantMargin))
 		}
 	}
 	if f.withheld && p.grants == grantsContinue {
@@ -73,9 +84,11 @@ func judgeJobs(row storyRow, p promise, f storyFacts) (err error) {
 // judgeJob returns the first rule that a job breaks, or "".
 func judgeJob(row storyRow, p promise, f storyFacts, name string) string {
 	runs, job := f.runs[name], f.jobs[name]
+	// A short jitter lets a run begin before the outage, which can then interrupt it.
+	meetsOutage := row.tick == tickDuring || row.tick.isWaiting() && len(f.earlyRuns[name]) == 0
 	// The tick's record is certain if the event cannot have lost it.
 	certain := row.tick == tickAfter || row.tick == tickBefore && p.records == recordsKept ||
-		row.tick == tickDuring && (p.tick == tickRuns || p.tick == tickRunsIfLive && row.replicas == liveReplicas)
+		meetsOutage && (p.tick == tickRuns || p.tick == tickRunsIfLive && row.replicas != newReplicas)
 	switch {
 	case slices.ContainsFunc(runs, func(tick time.Time) bool { return !tick.Equal(f.tick) }):
 		return fmt.Sprintf("a tick that was not due has run: %v", runs)
@@ -137,6 +150,12 @@ func TestStoryJudge(t *testing.T) {
 		{"sentinel/lag/after/live", waited(2 * storyLease), "grants resume late"},
 		{"postgres/restart/after/live", withheld, "were withheld"},
 		{"postgres/switchover/after/live", withheld, ""},
+		{"postgres/switchover/permit/live", failed(defaultJob), "no process can have run it"},
+		{"postgres/switchover/jitter/live", failed(cronJob, tick), "is not ok"},
+		{"postgres/switchover/jitter/live", func(f *storyFacts) { failed(cronJob, tick)(f); f.earlyRuns = f.runs }, ""},
+		{"pgbouncer/switchover/during/long", failed(defaultJob), "no process can have run it"},
+		{"pgbouncer/switchover/during/long", waited(longLeaseWait), ""},
+		{"pgbouncer/switchover/during/long", waited(stagePatience), "grants resume late"},
 	} {
 		row := rows[slices.IndexFunc(rows, func(r storyRow) bool { return r.String() == c.row })]
 		f := storyFacts{tick: tick, runs: make(map[string][]time.Time), jobs: make(map[string]jobs.Job)}

@@ -82,7 +82,7 @@ func TestManualPromisesWhatIsPossible(t *testing.T) {
 		if row.tick != tickDuring || row.replicas != liveReplicas {
 			continue
 		}
-		sql := row.store.name == "postgres" || row.store.name == "mariadb"
+		sql := row.store.isSQL()
 		syncs := sql || row.store.name == "appendonly"
 		sameServer := !row.event.promotes && !row.event.restores
 		want := promise{recordsLost, grantsWithheld, tickInDoubt}

@@ -59,6 +59,12 @@ func (r *storyReplica) startJobs() {
 	// The tick is a multiple of the interval, and so the only one within an hour.
 	times := fmt.Sprintf("@every %ds", rareInterval(r.tick))
 	for name, options := range map[string][]simba.ScheduleOption{defaultJob: nil, reliableJob: {simba.Reliable()}} {
+		switch r.row.tick {
+		case tickInJitter:
+			options = append(options, simba.Jitter(storyJitter))
+		case tickForPermit:
+			options = append(options, simba.LimitRuns(storyLimit, 1))
+		}
 		schedule, err := r.client.Schedule(name, simba.Cron(times, "UTC"), func(ctx context.Context, _ *simba.Term) error {
 			return r.noteRun(name, simba.TickOf(ctx).Time)
 		}, options...)
@@ -73,13 +79,38 @@ func (r *storyReplica) startJobs() {
 	}
 
 	crontab := filepath.Join(r.dir, r.label+".crontab")
-	line := fmt.Sprintf("# simba: name=line\n%s echo %s $SIMBA_TICK >>'%s'\n", times, cronJob, r.runsPath())
+	settings := "name=line"
+	if r.row.tick.isWaiting() {
+		settings += " jitter=" + storyJitter.String()
+	}
+	line := fmt.Sprintf("# simba: %s\n%s echo %s $SIMBA_TICK >>'%s'\n", settings, times, cronJob, r.runsPath())
 	must(r, os.WriteFile(crontab, []byte(line), 0o600))
 	cmd := r.command(context.Background(), "cron", "--failover", "--name=shop", "--tz=UTC", "--id="+r.label, "--log-level=info", crontab)
 	cmd.Stderr = &r.log
 	var err error
 	r.cron, err = testprocess.Launch(cmd)
 	must(r, err)
+}
+
+// holdLongLease starts a process that holds a lock with a lease of an hour, and makes no other call.
+// The result ends it, and checks that it has kept the lock.
+func (s *story) holdLongLease() (end func()) {
+	store, err := s.d.Open(s.Context())
+	must(s, err)
+	logger := slog.New(slog.NewTextHandler(&s.log, nil)).With("replica", "long")
+	client, err := simba.Open(s.Context(), store, simba.WithLease(time.Hour), simba.WithLabel("long"), simba.WithLogger(logger))
+	must(s, err)
+	lock, err := client.Lock(s.Context(), "export")
+	must(s, err)
+	return func() {
+		if !lock.Valid() {
+			s.Error("the process with the long lease has lost its lock")
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), storyLease)
+		defer cancel()
+		client.Close(ctx) // the store may be down
+		store.Close()
+	}
 }
 
 // contend keeps the lock whenever the replica gets it.

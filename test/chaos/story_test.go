@@ -104,6 +104,9 @@ func (s *story) play(pace int) (err error) {
 	s.note("the tick is due at %s", s.tick.Format(time.TimeOnly))
 
 	s.startReplicas()
+	if s.row.replicas == longLease {
+		defer s.holdLongLease()()
+	}
 	if err := s.awaitJobs("the jobs have begun", func(j jobs.Job) bool { return s.isLed(j) && !j.Next.IsZero() }); err != nil {
 		return err
 	}
@@ -111,7 +114,7 @@ func (s *story) play(pace int) (err error) {
 		time.Sleep(time.Until(s.tick) - 15*time.Second) // Sentinel promotes no replica that lags by 30 s
 	}
 	steps := deployment.Steps{Exposed: s.beforeOutage, Lease: storyLease}
-	if s.row.tick == tickDuring {
+	if s.row.tick == tickDuring || s.row.tick.isWaiting() {
 		steps.Down = s.duringOutage
 	}
 	if err := s.row.event.outage(s.d, s.Context(), steps); err != nil {
@@ -121,7 +124,7 @@ func (s *story) play(pace int) (err error) {
 	if err := s.afterOutage(); err != nil {
 		// The rules that do not depend on the tick apply in any case.
 		s.observe()
-		s.report(errors.Join(check(s.facts.terms), judgeGrants(s.promise, s.facts)))
+		s.report(errors.Join(check(s.facts.terms), judgeGrants(s.row, s.promise, s.facts)))
 		return err
 	}
 	s.awaitOutcome()
@@ -145,7 +148,7 @@ func (s *story) note(format string, args ...any) {
 func (s *story) timeUntilTick() time.Duration {
 	const beginning, shutdown, outage = 5 * time.Second, 4 * time.Second, 7 * time.Second
 	switch {
-	case s.row.tick == tickBefore:
+	case s.row.tick == tickBefore, s.row.tick.isWaiting():
 		return beginning
 	case s.row.tick == tickDuring:
 		return beginning + shutdown
@@ -166,6 +169,12 @@ func (s *story) aheadOfTick(d time.Duration, step string) error {
 // beforeOutage makes the writes that the event may lose: a grant of the lock, and perhaps the
 // tick's records.
 func (s *story) beforeOutage() error {
+	if s.row.tick == tickForPermit {
+		// The outage ends this permit, like all other terms.
+		if _, err := s.replicas[0].client.Semaphore(storyLimit, 1).Acquire(s.replicas[0].ctx); err != nil {
+			return err
+		}
+	}
 	if err := s.aheadOfTick(200*time.Millisecond, "the event was prepared"); err != nil {
 		return err
 	}
@@ -179,8 +188,11 @@ func (s *story) beforeOutage() error {
 	if _, ok := s.awaitTerm(func(t term) bool { return t.name == storyLock }); !ok {
 		return errors.New("no replica gets the lock before the event")
 	}
+	if s.row.tick.isWaiting() {
+		time.Sleep(time.Until(s.tick) + time.Second)
+	}
 	switch {
-	case s.row.replicas == liveReplicas:
+	case s.row.replicas != newReplicas:
 	case s.row.event.sudden:
 		s.endReplicas((*storyReplica).kill)
 	default:
@@ -193,10 +205,13 @@ func (s *story) beforeOutage() error {
 // duringOutage lets the tick pass, and all terms end.
 func (s *story) duringOutage() error {
 	s.note("the store is down")
-	if err := s.aheadOfTick(2*time.Second, "the store was down"); err != nil {
-		return err
+	if !s.row.tick.isWaiting() {
+		if err := s.aheadOfTick(2*time.Second, "the store was down"); err != nil {
+			return err
+		}
 	}
 	time.Sleep(max(time.Until(s.tick), storyLease) + time.Second)
+	s.facts.earlyRuns = s.readRuns()
 	return nil
 }
 
@@ -243,6 +258,9 @@ func (s *story) awaitOutcome() {
 	time.Sleep(time.Until(s.tick))
 	if err := s.awaitJobs("the jobs have leaders again", s.isLed); err != nil {
 		s.report(err)
+	}
+	if s.row.tick.isWaiting() {
+		time.Sleep(time.Until(s.tick.Add(storyJitter)))
 	}
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(time.Second) {
 		if s.observe(); judgeJobs(s.row, s.promise, s.facts) == nil {

@@ -18,7 +18,7 @@ import (
 )
 
 // postgresServers is one server, perhaps behind PgBouncer or Pgpool-II, or a primary with a
-// standby.
+// standby, perhaps behind PgBouncer.
 type postgresServers struct {
 	*Deployment
 	admins   []database
@@ -99,15 +99,7 @@ func (p *postgresServers) startNodes(ctx context.Context, n int) error {
 }
 
 func (p *postgresServers) startPooler(context.Context) error {
-	node := p.nodes[0]
-	users := fmt.Appendf(nil, "\"postgres\" \"\"\n\"app\" %q\n\"reader\" %[1]q\n", Password)
-	if err := os.WriteFile(node.Path("users"), users, 0o644); err != nil {
-		return err
-	}
-	pooler, err := servers.PgBouncer(node,
-		"auth_type = hba", "auth_hba_file = "+node.Path("data/pg_hba.conf"), "auth_file = "+node.Path("users"),
-		"client_tls_sslmode = allow", "client_tls_cert_file = "+certificate.File, "client_tls_key_file = "+certificate.KeyFile,
-		"server_tls_sslmode = require", "[databases]", fmt.Sprint("postgres = host=127.0.0.1 port=", node.Port()))
+	pooler, err := p.startPgBouncer()
 	if err != nil {
 		return err
 	}

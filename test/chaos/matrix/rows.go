@@ -49,7 +49,7 @@ var rows = []row{
 		own: []string{"./backend/kubernetes", "-kube-apiserver"}, weight: 3},
 	{name: "postgres-18-standby", topology: "postgres-standby", packages: packages{"postgresql=18"}, story: "postgres"},
 	{name: "postgres-patroni", topology: patroni, programs: []string{"postgres", "patroni", "etcd"}},
-	{name: "postgres-pgbouncer", topology: "postgres-pgbouncer", programs: []string{"postgres", "pgbouncer"}},
+	{name: "postgres-pgbouncer", topology: "postgres-pgbouncer", programs: []string{"postgres", "pgbouncer"}, story: "pgbouncer"},
 	{name: "postgres-pgpool", topology: "postgres-pgpool", programs: []string{"postgres", "pgpool"}},
 	{name: "mysql-9.6", topology: "mysql", packages: mySQL("9.6"), own: []string{"./backend/mysql"},
 		stress: "./backend/mysql"},
