@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -52,7 +53,7 @@ func (g *Registry) Draining(ctx context.Context, d *Drain) (context.Context, con
 		}
 		cause := context.Cause(ctx)
 		if g.drainsAfter(d, cause) {
-			for f := g.FunctionOf(ctx); f != nil; f = f.Outer() {
+			for _, f := range g.functionsAround(ctx) {
 				endWith(f, f.Leads) // only now, because a leader may have detached ctx on purpose
 			}
 			drain := g.timeToDrain(ctx, d.Length)
@@ -70,6 +71,22 @@ func (g *Registry) Draining(ctx context.Context, d *Drain) (context.Context, con
 	return drained, func(cause error) {
 		cancel(cause)
 		stop()
+	}
+}
+
+// functionsAround returns the functions whose terms end the drain of a call, the innermost first.
+// Unless the client is closing (R74a), the search continues through the context of a lock or term.
+func (g *Gate) functionsAround(ctx context.Context) (around []*Function) {
+	for {
+		from := g.callerByContext(ctx)
+		f := from.Function
+		if f == nil && g.Closing.Err() == nil {
+			f = from.origin
+		}
+		if f == nil || slices.Contains(around, f) { // a framework that reuses contexts can form a loop
+			return around
+		}
+		around, ctx = append(around, f), f.Context
 	}
 }
 
@@ -91,7 +108,7 @@ func hasGivenUp(cause error) bool {
 // timeToDrain returns the length of a drain that begins now. A run with Retry that a handover has
 // cancelled must return during its term, or it would count as interrupted and use up an attempt.
 func (g *Registry) timeToDrain(ctx context.Context, drain time.Duration) time.Duration {
-	for f := g.FunctionOf(ctx); f != nil; f = f.Outer() {
+	for _, f := range g.functionsAround(ctx) {
 		if f.Retried && !f.HasReturned() && context.Cause(f) == task.ErrHandover {
 			left := f.Leads.Remaining()
 			drain = min(drain, left-min(left, g.config.RenewInterval)/2)
