@@ -133,3 +133,39 @@ func TestTextsOfNotesAndErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestOwnAttemptsRestoreOnlyWhatIsLost(t *testing.T) {
+	request := func(state RequestState, attempt int, token uint64) Request {
+		return Request{ID: 1, State: state, Attempt: attempt, Token: token}
+	}
+	cancelled := request(RequestAccepted, 0, 0)
+	cancelled.Cancel()
+	started, succeeded := request(RequestStarted, 1, 7), request(RequestSucceeded, 1, 7)
+	for name, row := range map[string]struct{ stored, own, want Request }{
+		"a lost claim":                     {request(RequestNew, 0, 0), started, started},
+		"a lost claim and result":          {request(RequestAccepted, 0, 0), succeeded, request(RequestSucceeded, 1, 0)},
+		"a lost result":                    {started, request(RequestAccepted, 1, 7), request(RequestAccepted, 1, 0)},
+		"a claim that is stored":           {stored: started, own: started},
+		"the claim of a different process": {stored: request(RequestStarted, 1, 8), own: succeeded},
+		"a later attempt":                  {stored: request(RequestStarted, 2, 7), own: request(RequestAccepted, 1, 7)},
+		"an attempt that was given up":     {stored: request(RequestAccepted, 1, 0), own: started},
+		"a cancelled request":              {stored: cancelled, own: succeeded},
+	} {
+		own, c := OwnAttempts{}.With(started).With(row.own), Control{Runs: []Request{row.stored}}
+		isLost := row.want != Request{}
+		if !isLost {
+			row.want = row.stored
+		}
+		isMissing := own.AreMissingIn(c)
+		if own.Restore(&c); c.Runs[0] != row.want || isMissing != isLost || own.AreMissingIn(c) {
+			t.Errorf("%s: got %+v and missing = %t, want %+v", name, c.Runs[0], isMissing, row.want)
+		}
+	}
+	var many OwnAttempts
+	for id := range uint64(100) {
+		many = many.With(Request{ID: id + 1})
+	}
+	if len(many.requests) != maxOwnAttempts || many.requests[maxOwnAttempts-1].ID != 100 {
+		t.Errorf("got %+v, want the last %d requests", many, maxOwnAttempts)
+	}
+}

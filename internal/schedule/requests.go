@@ -14,17 +14,20 @@ import (
 // because an operator must be able to withdraw or cancel a request.
 //
 // Invariant: an attempt is claimed with the term's token before it begins, so no later leader repeats
-// it unknowingly. Its result replaces only a claim with that token.
+// it unknowingly. Its result replaces only a claim with that token. Each write first restores
+// the attempts of this schedule that the store has lost.
 type requests struct {
 	*env
-	current  job.Request // the one that runs, or zero
-	amend    actor.Ref   // writes the control, or nil
-	claiming bool        // amend starts an attempt; otherwise it ends one
-	failures int         // of amend, since the handover began
-	outcome  outcome     // that amend writes, unless it is claiming
-	backoff  backoff     // the last one that this process has begun or seen
-	claimed  claimTime   // when the last claim began
-	survivor survivor
+	current   job.Request // the one that runs, or zero
+	amend     actor.Ref   // writes the control, or nil
+	claiming  bool        // amend starts an attempt; otherwise it ends one
+	failures  int         // of amend, since the handover began
+	outcome   outcome     // that amend writes, unless it is claiming
+	backoff   backoff     // the last one that this process has begun or seen
+	claimed   claimTime   // when the last claim began
+	survivor  survivor
+	own       job.OwnAttempts
+	safeSince actor.Instant // the last write has repaired all losses before this instant
 }
 
 // outcome is the end of an attempt. It takes effect unless the request was cancelled meanwhile.
@@ -118,7 +121,7 @@ func (q *requests) isLate(ctx actor.Context, r job.Request) bool {
 
 // begin says that the run of a claimed attempt starts.
 func (q *requests) begin(r job.Request) {
-	q.current = r
+	q.current, q.own = r, q.own.With(r)
 	q.Sink(observe.RunRequested{
 		Name: q.Name, Token: q.term.Token(), By: r.By, Request: r.ID, Tick: r.Tick, Attempt: r.Attempt,
 	})
@@ -210,13 +213,23 @@ func (q *requests) unixMilli(ctx actor.Context) int64 {
 // settle replaces the attempt that this term has claimed.
 func (q *requests) settle(ctx actor.Context, o outcome) {
 	token := q.term.Token()
-	q.claiming, q.outcome = false, o
+	q.claiming, q.outcome, q.own = false, o, q.own.With(o.request)
 	q.write(ctx, func(c *job.Control) { c.Settle(o.request, token) })
 }
 
 func (q *requests) write(ctx actor.Context, change job.Change) {
-	name := job.ControlName(q.Name)
-	q.amend, q.failures = ctx.Spawn("amend "+name, notestore.NewAmend(q.noteConfig(ctx, name), change)), 0
+	name, own := job.ControlName(q.Name), q.own
+	amend := notestore.NewAmend(q.noteConfig(ctx, name), job.Change(func(c *job.Control) {
+		own.Restore(c)
+		change(c)
+	}))
+	q.amend, q.failures, q.safeSince = ctx.Spawn("amend "+name, amend), 0, ctx.Now()+1
+}
+
+// mayBeLost reports whether the store may have lost an attempt since the last write.
+func (q *requests) mayBeLost() bool {
+	at := q.Loss().At
+	return !q.own.IsEmpty() && at != 0 && at >= q.safeSince
 }
 
 func (q *requests) awaits(m notestore.Amended) bool { return m.From == q.amend }

@@ -29,6 +29,9 @@ func (s *schedule) ordersChanged(ctx actor.Context, m operator.Orders) {
 
 // followOrders obeys a pause or starts a request, and reports whether ticks have to wait for that.
 func (s *schedule) followOrders(ctx actor.Context) bool {
+	if s.requests.mayBeLost() {
+		s.orders.expectRun() // the claim restores the attempt, which the next leader would repeat
+	}
 	switch {
 	case !s.mayFollowOrders(ctx):
 		return false

@@ -54,10 +54,11 @@ type dispatcher struct {
 	claims   cronnote.Claims   // the last ones of this process that the store has confirmed
 	doubtful *dueTick          // its term has ended before the store answered its claim; or nil
 	late     lateRuns
-	runs     int      // of all lines
-	notices  []Notice // of this step
-	offset   moment   // the wall clock minus the actor's clock, at the last reading
-	termEnd  moment   // of the last term
+	runs     int           // of all lines
+	notices  []Notice      // of this step
+	offset   moment        // the wall clock minus the actor's clock, at the last reading
+	termEnd  moment        // of the last term
+	restored actor.Instant // the last loss after which the attempts were written back
 	shutdown shutdown
 	termState
 }

@@ -26,11 +26,12 @@ type line struct {
 	next    moment
 	excused time.Duration // the lateness of next that a step of the clock has caused
 
-	record  cronnote.Record // with the changes that are not written yet
-	control job.Control
-	runs    []*run      // of this process, without a result, the oldest first
-	timer   actor.Timer // for the next jitter or back-off, or nil
-	totals  totals
+	record   cronnote.Record // with the changes that are not written yet
+	control  job.Control
+	attempts job.OwnAttempts // of requests and retries
+	runs     []*run          // of this process, without a result, the oldest first
+	timer    actor.Timer     // for the next jitter or back-off, or nil
+	totals   totals
 
 	crontab  *job.Switches // has the pause of the whole crontab
 	edit     job.LineEdit

@@ -59,6 +59,10 @@ func (d *dispatcher) answerControl(ctx actor.Context, l *line, now moment) (agai
 	if d.writer.isWriting(job.ControlName(l.Name)) || d.confirm(ctx, l, now) {
 		return again
 	}
+	if l.attempts.AreMissingIn(l.control) {
+		d.changeControl(ctx, l, nil, l.attempts.Restore)
+		return again
+	}
 	if p := l.pauses(now); p.IsPaused() {
 		for _, until := range []int64{p.Own.Until, p.Shared.Until} {
 			if until != 0 {
@@ -183,17 +187,38 @@ func (l *line) isRunning(request uint64) bool {
 func (d *dispatcher) settle(ctx actor.Context, l *line, r job.Request, err error) {
 	process := r.Token
 	r = l.withResult(r, d.Wall(), err)
+	if process == d.process {
+		l.attempts = l.attempts.With(r)
+	}
+	own := l.attempts
 	announce := func(actor.Context) {
 		if stored := l.control.Find(r.ID); stored != nil && stored.Ended == r.Ended {
 			d.announceRetry(l, *stored)
 		}
 	}
 	d.changeControl(ctx, l, announce, func(c *job.Control) {
+		own.Restore(c)
 		c.Settle(r, process)
 		if r.State == job.RequestSucceeded {
 			dropRetry(c, r.Tick)
 		}
 	})
+}
+
+// restoreAttempts writes the attempts of this process back after a loss, even if it is no longer
+// active. That needs no announcement: a claim fails if the request has changed.
+func (d *dispatcher) restoreAttempts(ctx actor.Context) {
+	at := d.env.View().Loss.At
+	if at == d.restored {
+		return
+	}
+	d.restored = at
+	for _, l := range d.lines {
+		if !l.attempts.IsEmpty() {
+			d.writer.add(ctx, job.ControlName(l.Name), d.controlWrite(l, nil, l.attempts.Restore))
+		}
+	}
+	d.writer.flush(ctx)
 }
 
 // changeControl changes the control of a line, and announces that to the active process. It calls

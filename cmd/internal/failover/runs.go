@@ -149,6 +149,9 @@ func (d *dispatcher) serve(ctx actor.Context, l *line) {
 func (d *dispatcher) start(ctx actor.Context, r *run) {
 	l := r.line
 	r.started = true
+	if r.request.ID != 0 {
+		l.attempts = l.attempts.With(r.request)
+	}
 	if limit := r.version.Plan.RunTimeout; limit > 0 {
 		r.overdue = ctx.After(limit+d.env.Timeout, runOverdue{r, ctx.Now().Add(limit + d.env.Timeout)})
 	}

@@ -89,6 +89,7 @@ func (d *dispatcher) otherRunners(l *line) (processes []uint64) {
 func (d *dispatcher) watched(ctx actor.Context, m watched) {
 	ctx.After(d.env.Timeout, watchRound{})
 	d.checkSuccessor(m.isVacant)
+	d.restoreAttempts(ctx)
 	for _, l := range d.contestedLines() {
 		lease := job.RunsName(l.Name)
 		if note, ok := m.notes[lease]; ok {
