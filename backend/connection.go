@@ -8,7 +8,8 @@ import (
 
 // ConnectionWatcher is an optional interface of a [Driver] that notices when its server closes an
 // idle connection. The client then renews its session immediately. After a failover, other clients
-// may have to wait for that renewal, which a long lease would otherwise delay.
+// may have to wait for that renewal; see also [Grant.MaxRenewInterval]. If it fails, the client knows
+// when the outage began, and so that no process can have begun a later tick.
 type ConnectionWatcher interface {
 	// AwaitBrokenConnection returns nil at the next such event, or an error when ctx ends.
 	AwaitBrokenConnection(ctx context.Context) error

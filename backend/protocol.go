@@ -79,6 +79,10 @@ type Grant struct {
 	// SinceLoss is how long ago the store may last have lost notes, for example in a crash. It is zero
 	// if the store knows of no such event. A [StoreWarning] gives it to sessions that are open.
 	SinceLoss time.Duration
+	// MaxRenewInterval, if above zero, makes the client renew this session at least that often, however
+	// long its lease is. Set it if other clients must wait for a renewal after a failover, which need
+	// not break a connection. A renewal then also times out after at most that time.
+	MaxRenewInterval time.Duration
 	// NotDurable says that the server is known to lose notes when its process is killed, and that the
 	// user has not accepted that. It matches [ErrNotDurable], and says what to change. The client then
 	// refuses keys and checkpoints with this error. The store still serves all requests.

@@ -23,7 +23,7 @@ func (l *lifecycle) sendRenewal(ctx actor.Context, r *backend.RenewRequest) {
 
 func (l *lifecycle) resend(ctx actor.Context, last *backend.RenewRequest) {
 	again := *last
-	again.Timeout = l.renewing.sentAt.Add(l.interval).Sub(ctx.Now())
+	again.Timeout = l.renewing.sentAt.Add(l.renewalPeriod()).Sub(ctx.Now())
 	if l.renewing.id == last.ID && again.Timeout > 0 {
 		l.sendRenewal(ctx, &again)
 	}

@@ -14,16 +14,20 @@ const idleCheckInterval = 250 * time.Millisecond
 // A dial function for the store would replace one that the program has registered with the driver.
 // So this takes an idle connection from the pool, which makes the driver check its socket without
 // sending anything. If that is closed, the pool asks the connector for a new one.
+//
+// A connection that the pool closes for its age counts too, so that a renewal opens the next one.
 func (s *Store) AwaitBrokenConnection(ctx context.Context) error {
 	ticker := time.NewTicker(idleCheckInterval)
 	defer ticker.Stop()
+	retired := s.renewPool.Stats().MaxLifetimeClosed
 	for {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-ticker.C:
 		}
-		if s.renewPool.Stats().Idle > 0 && s.hasBrokenConnection(ctx) {
+		stats := s.renewPool.Stats()
+		if stats.OpenConnections == 0 && stats.MaxLifetimeClosed > retired || stats.Idle > 0 && s.hasBrokenConnection(ctx) {
 			s.doubtServer()
 			return nil
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/simba-go/simba/backend"
 	"github.com/simba-go/simba/backend/internal/sqlstore"
+	"github.com/simba-go/simba/backend/internal/withholding"
 )
 
 // scanFunc reads one row. A procedure may return several results; result is the index of the one with this row.
@@ -180,7 +181,7 @@ func (s *Store) Open(ctx context.Context, lease time.Duration, label string) (ba
 	}
 	s.hasOpened.Store(true)
 	s.lastLease.Store(lease.Microseconds())
-	grant := backend.Grant{Session: id, Remaining: lease, NotDurable: s.notDurable()}
+	grant := backend.Grant{Session: id, Remaining: lease, MaxRenewInterval: withholding.MaxRenewInterval, NotDurable: s.notDurable()}
 	if s.review(ctx, id) != nil {
 		s.granting.Store(nil) // so the first acquisition tries again
 	} else {

@@ -1,8 +1,10 @@
 package mysql
 
 import (
+	"context"
 	"errors"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -108,6 +110,30 @@ func TestBrokenConnectionIsNoticed(t *testing.T) {
 	t.Parallel()
 	db := ownServer(t)
 	drivertest.WantBrokenConnection(t, openStore(t, newDatabase(t, db)).Client, db.Kill)
+}
+
+// watchedContext reports when a call first waits for it.
+type watchedContext struct {
+	context.Context
+	onWait func()
+}
+
+func (c watchedContext) Done() <-chan struct{} {
+	c.onWait()
+	return c.Context.Done()
+}
+
+// Without a further renewal, the store would have no connection to watch.
+func TestRetiredConnectionAsksForARenewal(t *testing.T) {
+	t.Parallel()
+	s := openStore(t, newDatabase(t, ownServer(t)))
+	s.MustRenew(s.OpenSession(time.Hour))
+	ctx, cancel := context.WithTimeout(s.Ctx, 20*time.Second)
+	defer cancel()
+	retire := sync.OnceFunc(func() { s.renewPool.SetConnMaxLifetime(time.Nanosecond) })
+	if err := s.AwaitBrokenConnection(watchedContext{ctx, retire}); err != nil {
+		t.Error(err)
+	}
 }
 
 // A process that began before the migration must notice a later failover.

@@ -194,6 +194,9 @@ func (f Failover) WantOnlyLiveSessions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if long.MaxRenewInterval != 15*time.Second {
+		t.Errorf("got %+v, want a renewal every 15 s, which ends the wait of the others", long)
+	}
 	brief := c.OpenSession(10 * time.Minute)
 	f.Promote(t)
 	ctx, warnings := WarnContext(t)

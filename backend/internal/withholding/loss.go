@@ -15,6 +15,10 @@ type Loss struct {
 	Text  string        // what has happened, for the log
 }
 
+// MaxRenewInterval is the [backend.Grant.MaxRenewInterval] of a store that uses [Loss.Withhold]. It
+// limits the wait for a living session with a long lease, even if a failover breaks no connection.
+const MaxRenewInterval = DefaultLease
+
 // warnFor is how long after a loss clients are warned of it. Later ones learn of it from their grant.
 const warnFor = time.Hour
 
