@@ -60,6 +60,9 @@ type dispatcher struct {
 	termEnd  moment        // of the last term
 	restored actor.Instant // the last loss after which the attempts were written back
 	shutdown shutdown
+
+	activeUntil actor.Instant // how long the last term that has run the lines was valid
+	unseenLoss  actor.Instant // the last loss during which this process was not active, or zero
 	termState
 }
 
@@ -190,6 +193,7 @@ func (d *dispatcher) endTerm(ctx actor.Context) {
 // deactivate ends the work on the lines, except for the runs that have started.
 func (d *dispatcher) deactivate(ctx actor.Context) {
 	if d.active {
+		d.activeUntil = min(ctx.Now(), term.LastDeadline(d.term))
 		d.Log.Info("simba: this process is no longer active; its current runs go on", "name", d.Name, "runs", d.runs)
 	}
 	d.active = false
