@@ -41,6 +41,10 @@ func startPooledStandby(ctx context.Context, d *Deployment, nodes int) error {
 		}
 		p.onStop(pooler.Stop)
 		p.hosts = pooler.Addr
+		app, err := p.connect("pgx", p.url("app")+"&default_query_exec_mode=exec")
+		if err != nil {
+			return err
+		}
 		console := func(ctx context.Context, command string) error {
 			return p.nodes[0].RunTool(ctx, "psql", "-d", "postgres://postgres@"+pooler.Addr+"/pgbouncer", "-c", command)
 		}
@@ -54,7 +58,11 @@ func startPooledStandby(ctx context.Context, d *Deployment, nodes int) error {
 				return err
 			}
 			config = bytes.Replace(config, []byte(p.poolerRoute(failed)), []byte(p.poolerRoute(p.current)), 1)
-			return errors.Join(os.WriteFile(path, config, 0o644), console(ctx, "RELOAD"), console(ctx, "RESUME"))
+			if err := errors.Join(os.WriteFile(path, config, 0o644), console(ctx, "RELOAD"), console(ctx, "RESUME")); err != nil {
+				return err
+			}
+			// It first logs in to the server once for each statement that a client has given up in the pause.
+			return await(ctx, "the pooler serves", func(ctx context.Context) error { return app.holds(ctx, "SELECT true") })
 		}
 		return nil
 	})
