@@ -186,17 +186,25 @@ func (c *catalog) plan() (plan sqlstore.Plan) {
 		plan.Add(fmt.Sprint("record version ", Version), setVersion(Version)...)
 	}
 	if c.format.Revision != format.Revision {
-		// While this waits behind a backup, new sessions wait behind it. It must give up before they do.
-		wait := "SET lock_wait_timeout = 1" // the least that MySQL allows
-		plan.Add(fmt.Sprint("record revision ", format.Revision), wait, setRevision)
+		plan.Add(fmt.Sprint("record revision ", format.Revision), waitBriefly, setRevision)
 	}
 	return plan
 }
+
+// waitBriefly precedes a change of a table that new sessions read. While the change waits behind a
+// backup, they wait behind it, so it must give up before they do. MySQL allows no shorter time.
+const waitBriefly = "SET lock_wait_timeout = 1"
+
+// addMarker is the text of the step that lets clients notice each restore; see withhold.go.
+const addMarker = "create the column simba_origin.marker"
 
 // removeRetired is the text of the one step on which no client depends.
 const removeRetired = "remove the procedure " + retiredProcedure
 
 func (c *catalog) createObject(object sqlstore.Object) []string {
+	if "create the "+object.Name == addMarker {
+		return []string{waitBriefly, object.SQL, "SET lock_wait_timeout = " + seconds(lockTimeout)}
+	}
 	statements := []string{object.SQL}
 	if table, ok := strings.CutPrefix(object.Name, "table "); ok {
 		for _, grant := range c.tableGrants {

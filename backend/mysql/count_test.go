@@ -179,8 +179,9 @@ func TestBlankAtTheEndOfAKey(t *testing.T) {
 	s.wantCount(daily("key ", 1), 1, 1)
 }
 
-// countSteps are the steps that revision 8 adds.
-var countSteps = []string{
+// revision8Steps are the steps that revision 8 adds.
+var revision8Steps = []string{
+	addMarker,
 	"create the table simba_rate_tally", "create the index simba_rate_tally.removal", "create the procedure simba_rate_tally_count",
 	"create the procedure simba_rate_tally_count_one", "create the procedure simba_rate_tally_sweep",
 }
@@ -196,7 +197,7 @@ func TestMigrateRevision7(t *testing.T) {
 	}
 	_, err := s.ListTallies(s.Ctx, "")
 	wantError(t, err, backend.ErrNoCounts)
-	steps := append(slices.Clone(countSteps), "record revision 8")
+	steps := append(slices.Clone(revision8Steps), "record revision 8")
 	wantSkipped(t, app, steps...)
 	wantSteps(t, url, steps...)
 	s.mustCount(daily("a", 1), daily("b", -1))

@@ -32,8 +32,17 @@ const (
 	sessionAtServer = "IF(~0 + (@@global.server_id <> ?), ?, NULL)"
 )
 
+// marker is the value of simba_origin.marker. A FLOAT holds it exactly, but the server prints only
+// six digits of that type. So each dump rounds it, while OPTIMIZE TABLE and replication keep it.
+const marker = "16777215"
+
+// isRoundedSQL says that the rows come from a dump. Before the migration that adds the column, its
+// name refers to the table absent in readOriginSQL.
+const isRoundedSQL = "(SELECT marker FROM simba_origin WHERE id = 1) <> " + marker
+
 // loadedSQL is a table with the end of the second in which the database was created, or loaded from a
-// dump. It takes a table and a procedure, because OPTIMIZE TABLE creates tables again, and a migration
+// dump. It serves dumps without the marker, and gives an earlier time than the first client would.
+// It takes a table and a procedure, because OPTIMIZE TABLE creates tables again, and a migration
 // does that with procedures. Both together look like a restore, which costs one wait.
 const loadedSQL = `(SELECT 999999 + 1000000 * UNIX_TIMESTAMP(LEAST(
 	(SELECT create_time FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = 'simba_session'),
@@ -43,32 +52,40 @@ const loadedSQL = `(SELECT 999999 + 1000000 * UNIX_TIMESTAMP(LEAST(
 // isEarlierSQL says that a token is from before that second. A token below 10^15 is no time.
 const isEarlierSQL = " BETWEEN 1000000000000000 AND loaded.at - 1000000"
 
-// restoredSQL is the time of a restore that came after the loss in o, or 0.
-const restoredSQL = `IF(o.lost_at < loaded.at AND loaded.at < {{now}} + 1000000 AND (
+// restoredSQL is the time of a restore that came after the loss in o, or 0. It is the end of a
+// second, and so an odd number, while the time of a failover is even.
+const restoredSQL = `CASE WHEN o.lost_at < loaded.at AND loaded.at < {{now}} + 1000000 AND (
 	(SELECT token FROM simba_floor WHERE id = 1)` + isEarlierSQL + ` OR
-	(SELECT token FROM simba_lease ORDER BY name LIMIT 1)` + isEarlierSQL + `), loaded.at, 0)`
+	(SELECT token FROM simba_lease ORDER BY name LIMIT 1)` + isEarlierSQL + `) THEN loaded.at
+	WHEN dump.rounded THEN 999999 + {{now}} DIV 1000000 * 1000000 ELSE 0 END`
 
 // readOriginSQL returns an origin, for a session and its lease duration if it has no row.
 // The sessions in a dump do not count: they may have ended long ago, and clients stop for a restore.
-var readOriginSQL = placeholders.Replace(`SELECT @@global.server_id, o.server_id, ` + restoredSQL + `,
+var readOriginSQL = placeholders.Replace(`SELECT @@global.server_id, o.server_id, ` + restoredSQL + `, dump.rounded,
 	o.lost_at, {{now}} - o.lost_at, own.lease, COALESCE(s.lease, 0), COALESCE(s.label, '')
 FROM simba_origin o JOIN ` + loadedSQL + `
+	JOIN (SELECT ` + isRoundedSQL + ` AS rounded FROM (SELECT ` + marker + ` AS marker) absent) dump
 	JOIN (SELECT COALESCE((SELECT lease FROM simba_session WHERE id = ?), ?) AS lease) own
-	LEFT JOIN simba_session s ON o.lost_at > 0 AND NOT (o.lost_at <=> loaded.at)
+	LEFT JOIN simba_session s ON o.lost_at > 0 AND o.lost_at % 1000000 <> 999999
 		AND s.expires_at - s.lease < o.lost_at AND s.expires_at > o.lost_at - own.lease
 ORDER BY s.lease DESC LIMIT 1`)
 
-// recordLossSQL records a failover, or else the time of a restore, unless a different client has done
-// so. The assignments take effect in their order.
-var recordLossSQL = placeholders.Replace(`UPDATE simba_origin
-SET lost_at = IF(server_id <> @@global.server_id, {{now}}, ?), server_id = @@global.server_id
-WHERE id = 1 AND lost_at = ? AND ` + isWritable + atServer)
+// recordLossSQL returns the statement that records a failover, or else the time of a restore, unless a
+// different client has done so. The assignments take effect in their order.
+func (o origin) recordLossSQL() string {
+	sql := "UPDATE simba_origin SET lost_at = IF(server_id <> @@global.server_id, {{now}} DIV 2 * 2, ?), server_id = @@global.server_id"
+	if o.isRounded {
+		sql += ", marker = " + marker
+	}
+	return placeholders.Replace(sql + " WHERE id = 1 AND lost_at = ? AND " + isWritable + atServer)
+}
 
 // origin has what decides whether a server may grant leases; see [withholding.Loss.Withhold]. Times
 // are in microseconds.
 type origin struct {
 	present, recorded serverID
 	restoredAt        int64 // 0 unless a restore has not been recorded yet
+	isRounded         bool  // the marker is from a dump
 	lostAt, since     int64 // of the recorded loss; lostAt is 0 if there was none
 	own, other        int64
 	label             string
@@ -93,7 +110,7 @@ func (s *Store) readOrigin(ctx context.Context, session string) (o origin, found
 	if s.revision.Load() >= originRevision {
 		err = s.query(ctx, s.mainPool, func(_ int, row sqlstore.Row) error {
 			found = true
-			return row.Scan(&o.present, &o.recorded, &o.restoredAt, &o.lostAt, &o.since, &o.own, &o.other, &o.label)
+			return row.Scan(&o.present, &o.recorded, &o.restoredAt, &o.isRounded, &o.lostAt, &o.since, &o.own, &o.other, &o.label)
 		}, readOriginSQL, session, s.lastLease.Load())
 	}
 	if found || err != nil && !errors.Is(err, ErrPrivilege) {
@@ -108,7 +125,7 @@ func (s *Store) readOrigin(ctx context.Context, session string) (o origin, found
 func (s *Store) admit(ctx context.Context, session string) (at *serverID, wait time.Duration, err error) {
 	o, found, err := s.readOrigin(ctx, session)
 	if err == nil && found && o.isNew() {
-		if _, _, err = s.execText(ctx, recordLossSQL, o.restoredAt, o.lostAt, o.present); err == nil {
+		if _, _, err = s.execText(ctx, o.recordLossSQL(), o.restoredAt, o.lostAt, o.present); err == nil {
 			o, found, err = s.readOrigin(ctx, session)
 		}
 	}

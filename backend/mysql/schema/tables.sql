@@ -88,7 +88,7 @@ CREATE TABLE simba_timed_note (
 ALTER TABLE simba_timed_note ADD KEY expiry (expires_at)
 
 -- object: table simba_origin
--- It has one row, by which clients notice a failover; see withhold.go.
+-- It has one row, by which clients notice a failover or a restore; see withhold.go.
 CREATE TABLE simba_origin (
 	id          INT NOT NULL PRIMARY KEY,
 	server_id   BIGINT NOT NULL, -- of the last primary
@@ -97,7 +97,11 @@ CREATE TABLE simba_origin (
 ) ENGINE = InnoDB
 
 -- object: row of simba_origin
-INSERT IGNORE INTO simba_origin VALUES (1, @@global.server_id, FALSE, 0)
+INSERT IGNORE INTO simba_origin (id, server_id, synchronous, lost_at) VALUES (1, @@global.server_id, FALSE, 0)
+
+-- object: column simba_origin.marker
+-- A dump rounds this value.
+ALTER TABLE simba_origin ADD COLUMN marker FLOAT NOT NULL DEFAULT {{marker}}
 
 -- object: table simba_rate_tally
 -- The keys of rate limits; see counts.sql.
