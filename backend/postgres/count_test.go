@@ -202,18 +202,20 @@ func TestMigrateRevision6(t *testing.T) {
 	t.Parallel()
 	url, app, _ := oldSchema(t, revision6)
 	s := openStore(t, app)
+	s.OpenSession(time.Hour)
 	if warnings := s.wantNoCounts(); len(warnings) > 0 {
 		t.Errorf("got the warning %+v", <-warnings)
 	}
 	_, err := s.ListTallies(s.Ctx, "")
 	wantError(t, err, backend.ErrNoCounts)
 	steps := []string{
-		"create the table rate_tally", "create the index rate_tally_removal",
+		"create the table rate_tally", "create the index rate_tally_removal", "replace the function origin_check",
 		"create the function rate_tally_count", "create the function rate_tally_sweep", "record revision 7",
 	}
 	wantSkipped(t, app, steps...)
 	wantSteps(t, url, steps...)
 	s.wantCount(daily("key", 1), 1, 1)
+	s.MustAcquire(s.OpenSession(time.Hour), "name") // the migration is no loss
 }
 
 func TestCountWithoutPrivileges(t *testing.T) {

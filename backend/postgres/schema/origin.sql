@@ -2,8 +2,11 @@
 
 -- origin_check notices that the database may have lost commits. It returns the last such event and its time, or NULLs.
 --
--- A restore from a dump changes the id of the cluster, or that of the transaction which wrote the row of the table version. A
--- promotion of a replica, or a recovery to a point in time, changes the timeline. That counts even if commits had to wait
+-- A restore from a dump changes the id of the cluster, or that of the transaction which wrote the row of the table version.
+-- pg_repack writes that row again too, but in the opposite order: a restore loads rows into the files of a table, and
+-- maintenance fills new files before it gives them to the table.
+--
+-- A promotion of a replica, or a recovery to a point in time, changes the timeline. That counts even if commits had to wait
 -- for a standby, because a different one may have been promoted. Where the timeline cannot be read, each start of a server
 -- counts. With p_record, the function stores what it has found.
 --
@@ -13,8 +16,9 @@ LANGUAGE plpgsql SET search_path = pg_catalog SET jit = off AS $$
 DECLARE
 	found_now jsonb;
 	stored    jsonb;
+	restored  boolean;
 BEGIN
-	SELECT jsonb_build_object('row', v.xmin::text) INTO found_now FROM {{schema}}.version v;
+	SELECT jsonb_build_object('row', v.xmin::text, 'table', v.tableoid::text) INTO found_now FROM {{schema}}.version v;
 	BEGIN
 		found_now := found_now || jsonb_build_object('cluster', (pg_control_system()).system_identifier::text);
 	EXCEPTION WHEN OTHERS THEN
@@ -30,7 +34,16 @@ BEGIN
 		END;
 	END IF;
 	SELECT f.origin INTO stored FROM {{schema}}.forgotten f;
-	IF stored->'row' <> found_now->'row' OR stored->'cluster' <> found_now->'cluster' THEN
+	restored := stored->'row' <> found_now->'row';
+	IF restored AND stored->'table' = found_now->'table' THEN
+		-- The table and its indexes must have received their files after the row was written. GRANT changes only the entry
+		-- of the table, and REINDEX only those of the indexes. VACUUM FULL keeps the row's xmin, but moves relfrozenxid past it.
+		SELECT NOT bool_and(c.relfilenode <> c.oid AND age(c.relfrozenxid) >= age(v.xmin) AND age(c.xmin) >= 0
+			AND (age(c.xmin), v.cmin::text::bigint) <= (age(v.xmin), c.cmin::text::bigint)) INTO restored
+		FROM {{schema}}.version v JOIN pg_class c
+			ON c.oid = ANY (v.tableoid || ARRAY(SELECT i.indexrelid FROM pg_index i WHERE i.indrelid = v.tableoid));
+	END IF;
+	IF restored OR stored->'cluster' <> found_now->'cluster' THEN
 		found_now := found_now || jsonb_build_object('loss', 'restore', 'lost_at', now());
 	ELSIF coalesce(stored->'timeline' <> found_now->'timeline', stored->'started' <> found_now->'started') THEN
 		BEGIN
