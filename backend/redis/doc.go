@@ -43,7 +43,7 @@
 //
 // With appendonly, sessions survive a restart, and tokens do not depend on the clock. A restart
 // leaves no tick in doubt if the server has no replica, and clients can see that it has
-// "appendfsync always".
+// "appendfsync always" and no preload-file.
 //
 // With replicas=N, a new session, a renewal, an acquisition or a job record counts only when N
 // replicas have confirmed it (WAIT). If there are more than N, the one that takes over need not

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
@@ -48,6 +49,7 @@ func (s *Store) reportLoss(ctx context.Context, t takeover, lease time.Duration)
 			return withholding.Loss{}
 		}
 	case serverInherits:
+		s.server.expire() // this server may have different settings, such as preloadFile
 	}
 	loss.Report(ctx)
 	if t.longest > lease {
@@ -59,17 +61,33 @@ func (s *Store) reportLoss(ctx context.Context, t takeover, lease time.Duration)
 // AwaitBrokenConnection implements backend.ConnectionWatcher.
 func (s *Store) AwaitBrokenConnection(ctx context.Context) error { return s.router.hangups.Await(ctx) }
 
-// readSyncSettings returns the settings of the append-only file, or none: hosted servers refuse CONFIG.
+// preloadFile is the setting with which Redis 8.10 loads a backup at its start.
+const preloadFile = "preload-file"
+
+// readSyncSettings returns the settings of the append-only file and preloadFile, or none: hosted
+// servers refuse CONFIG.
 func (s *Store) readSyncSettings(ctx context.Context) (config map[string]string) {
 	if s.server.hidesConfig.Load() {
 		return nil
 	}
-	s.router.do(ctx, false, func(n *node) (err error) {
-		config, err = n.calls.ConfigGet(ctx, "*appendfsync*").Result()
-		if goredis.HasErrorPrefix(err, "NOPERM") {
+	s.router.do(ctx, false, func(n *node) error {
+		pipe := n.calls.Pipeline() // Redis 6.2 takes one pattern in each call
+		syncing, preload := pipe.ConfigGet(ctx, "*appendfsync*"), pipe.ConfigGet(ctx, preloadFile)
+		_, err := pipe.Exec(ctx)
+		if err == nil {
+			config = syncing.Val()
+			maps.Copy(config, preload.Val())
+		} else if goredis.HasErrorPrefix(err, "NOPERM") {
 			s.server.hidesConfig.Store(true)
 		}
 		return nil
 	})
 	return config
+}
+
+// recordPreload makes the last start of the server count as a loss, even if a script has already
+// taken it for a harmless restart. Scripts cannot read preloadFile, and the backup becomes the
+// append-only file without a rewrite. After an error, the next review tries again.
+func (s *Store) recordPreload(ctx context.Context) {
+	s.router.do(ctx, false, func(n *node) error { return n.calls.HDel(ctx, s.key("meta"), "synced", "kept").Err() })
 }

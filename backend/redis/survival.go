@@ -39,6 +39,9 @@ func crashFinding(info string, config map[string]string, identity identitySource
 		f.Text = "the server could not save its data, and refuses writes by default until it can"
 		f.Advice = "look for the reason in the log of the server, such as a full disk"
 		return f
+	case config[preloadFile] != "":
+		records = "all since the backup are lost if the server starts with preload-file again" + lost
+		f.Advice = "remove preload-file from the configuration before the next start"
 	case aof == "0":
 		records = "all since the last snapshot are lost with appendonly no" + lost
 		f.Advice = enableAppendOnly + "; set appendfsync always and no-appendfsync-on-rewrite no; " +

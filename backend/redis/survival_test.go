@@ -30,8 +30,6 @@ func TestServerWithoutAppendOnlyIsNotDurable(t *testing.T) {
 	if err := rawClient(t, server).ConfigSet(s.Ctx, "appendonly", "yes").Err(); err != nil {
 		t.Fatal(err)
 	}
-	s.server.mu.Lock()
-	s.server.readAt = time.Time{}
-	s.server.mu.Unlock()
+	s.server.expire()
 	drivertest.Eventually(t, "a renewal has the new setting", func() bool { return s.MustRenew(grant.Session).NotDurable == nil })
 }

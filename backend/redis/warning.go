@@ -62,7 +62,11 @@ func (s *Store) review(ctx context.Context, info string) {
 	c := s.readCapacity(ctx, info)
 	if infoField(info, "aof_enabled") == "1" {
 		config := s.readSyncSettings(ctx)
-		c.syncsEachWrite = config["appendfsync"] == "always" && config["no-appendfsync-on-rewrite"] != "yes"
+		if config[preloadFile] != "" {
+			s.recordPreload(ctx)
+		} else {
+			c.syncsEachWrite = config["appendfsync"] == "always" && config["no-appendfsync-on-rewrite"] != "yes"
+		}
 	}
 	s.server.record(c)
 }
@@ -71,4 +75,11 @@ func (w *serverWatch) record(c capacity) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.last, w.readAt = c, time.Now()
+}
+
+// expire makes the next reading due.
+func (w *serverWatch) expire() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.readAt = time.Time{}
 }
