@@ -87,6 +87,7 @@ package postgres
 //	------------------  ------------------------  ----------------------  ----------------
 //	a handover          the releasing statement;  the next owner, and     its next renewal
 //	                    after an exchange,        observers               lists the lease
+//	                    its announcement or
 //	                    Store.handovers
 //	the release of an   Store.notifier            all listeners           retry
 //	election, a permit
@@ -105,6 +106,7 @@ package postgres
 // that belief must be right: see waits.go, and queue_overtaken.go in package session.
 //
 //	notify.go        sends in batches, and names the channels
+//	announce.go      reports the handovers of an exchange in its round trip
 //	silent.go        chooses the sender of a release, and polls the keys of Once
 //	interest.go      shows and tests an interest, with advisory locks
 //	waits.go         knows the names that need no interest, because the session is queued

@@ -35,11 +35,11 @@ type acquireResult struct {
 
 var errIncomplete = errors.New("the result of the acquisition is incomplete")
 
-// callAcquire calls one of these functions. repeated has the same meaning as in query.
-func (s *Store) callAcquire(ctx context.Context, function, session string, args ...any) (r *acquireResult, repeated bool, err error) {
+// callAcquire calls one of these functions. a may be nil. repeated has the same meaning as in query.
+func (s *Store) callAcquire(ctx context.Context, a *announcement, function, session string, args ...any) (r *acquireResult, repeated bool, err error) {
 	r = &acquireResult{outcomes: make(map[string]backend.Outcome), notes: make(noteRows)}
 	seen := s.tracker.lastAnswer(session)
-	repeated, err = s.callAtGrantingServer(ctx, r, function, session, args)
+	repeated, err = s.callAtGrantingServer(ctx, r, a, function, session, args)
 	s.tracker.answered(session, seen, r.answer)
 	for name, o := range r.outcomes {
 		if o.Holder.Held {
@@ -55,14 +55,18 @@ func (s *Store) callAcquire(ctx context.Context, function, session string, args 
 }
 
 // callAtGrantingServer fills r. The result has no rows if the server has changed.
-func (s *Store) callAtGrantingServer(ctx context.Context, r *acquireResult, function, session string, args []any) (repeated bool, err error) {
+func (s *Store) callAtGrantingServer(ctx context.Context, r *acquireResult, a *announcement, function, session string, args []any) (repeated bool, err error) {
 	sql := s.statement(function) + atServer(1+len(args))
+	first := []any{session}
+	if a != nil {
+		first = []any{a, session}
+	}
 	for {
 		var at *serverRun
 		if at, r.withheld, err = s.grantingServer(ctx, session); at == nil {
 			return repeated, err
 		}
-		twice, err := s.query(ctx, s.mainPool, r.scan, sql, slices.Concat([]any{session}, args, []any{int64(*at)})...)
+		twice, err := s.query(ctx, s.mainPool, r.scan, sql, slices.Concat(first, args, []any{int64(*at)})...)
 		if repeated = repeated || twice; err != nil || r.session != "" {
 			return repeated, err
 		}
