@@ -24,6 +24,7 @@ const healthyInfo = "\nredis_version:7.0.15\nredis_mode:standalone\nrole:master\
 func TestDiagnose(t *testing.T) {
 	type setup struct {
 		info, fsync, noFsync string
+		preload              string
 		replicas             int
 		identity             identitySource
 		sessions             any
@@ -41,9 +42,10 @@ func TestDiagnose(t *testing.T) {
 		if c.fsync != "" {
 			config["appendfsync"] = strings.TrimSpace(c.fsync)
 		}
-		answers := list{info, config, c.sessions, c.sessions} // a refused script is tried as read-only
+		preload := map[string]string{preloadFile: c.preload}
+		answers := list{info, config, preload, c.sessions, c.sessions} // a refused script is tried as read-only
 		if c.identity == besideScript {
-			answers = list{info, config, info, c.sessions, info}
+			answers = list{info, config, preload, info, c.sessions, info}
 		}
 		s := log.inTurn(answers...).open(t)
 		s.replicas, s.identity = c.replicas, c.identity
@@ -81,6 +83,7 @@ func TestDiagnose(t *testing.T) {
 		{setup{fsync: " "}, changes{"crash": lost + "*this user cannot read"}},
 		{setup{fsync: "everysec"}, changes{"crash": lost + "*with appendfsync everysec"}},
 		{setup{noFsync: "yes"}, changes{"crash": lost + "*lost with no-appendfsync-on-rewrite yes"}},
+		{setup{preload: "rdb:/backup.rdb"}, changes{"crash": lost + "all since the backup*remove preload-file"}},
 		{setup{info: "connected_slaves:2"}, changes{"failover": "warning: with replicas=0 and 2 connected*put replicas=2"}},
 		{setup{info: "connected_slaves:2", replicas: 1}, changes{"failover": "warning: with replicas=1 and 2"}},
 		{setup{info: "connected_slaves:2", replicas: 2}, changes{"failover": "ok: *with replicas=2 every"}},
