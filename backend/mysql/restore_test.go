@@ -124,3 +124,20 @@ func TestMarkerIsAddedAfterABackup(t *testing.T) {
 		t.Errorf("got %+v, want the lease withheld", o)
 	}
 }
+
+// The procedures are younger than a token, as after the script of an upgrade. A later dump without
+// them does not have their age.
+func TestRestoreIsNotDatedByOldProcedures(t *testing.T) {
+	t.Parallel()
+	url := newDatabase(t, server.For(t))
+	admin := connect(t, url)
+	admin.MustExec("UPDATE simba_floor SET token = 1500000000000000") // in 2017
+	awaitNextSecond(t, admin)
+	admin.MustExec("ALTER TABLE simba_session FORCE")
+	admin.MustExec("UPDATE simba_origin SET marker = CONCAT(marker)")
+	restored := admin.QueryNumber("SELECT UNIX_TIMESTAMP() * 1000000")
+	openStore(t, url).OpenSession(time.Minute)
+	if lostAt := admin.QueryNumber("SELECT lost_at FROM simba_origin"); lostAt < restored {
+		t.Errorf("the loss is dated %d, before the restore at %d", lostAt, restored)
+	}
+}

@@ -13,7 +13,7 @@ import (
 
 // A promoted replica or a restored dump may lack leases on which clients still rely. The table
 // simba_origin has the server_id of the last primary, so the store can grant nothing until a lease
-// duration has passed since a client has first found a different one, or since the restore.
+// duration has passed since a client has first found a different one, or the restore.
 // That includes a semi-synchronous primary, because any of its replicas may have been promoted.
 //
 // The store remembers the server at which it has last found that time over. Each statement that
@@ -41,9 +41,9 @@ const marker = "16777215"
 const isRoundedSQL = "(SELECT marker FROM simba_origin WHERE id = 1) <> " + marker
 
 // loadedSQL is a table with the end of the second in which the database was created, or loaded from a
-// dump. It serves dumps without the marker, and gives an earlier time than the first client would.
-// It takes a table and a procedure, because OPTIMIZE TABLE creates tables again, and a migration
-// does that with procedures. Both together look like a restore, which costs one wait.
+// dump. It serves dumps without the marker. It takes a table and a procedure, because OPTIMIZE TABLE
+// creates tables again, and a migration does that with procedures. Both together look like a restore,
+// which costs one wait.
 const loadedSQL = `(SELECT 999999 + 1000000 * UNIX_TIMESTAMP(LEAST(
 	(SELECT create_time FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = 'simba_session'),
 	(SELECT MIN(created) FROM information_schema.routines WHERE routine_schema = DATABASE() AND routine_name = 'simba_open')
@@ -53,11 +53,12 @@ const loadedSQL = `(SELECT 999999 + 1000000 * UNIX_TIMESTAMP(LEAST(
 const isEarlierSQL = " BETWEEN 1000000000000000 AND loaded.at - 1000000"
 
 // restoredSQL is the time of a restore that came after the loss in o, or 0. It is the end of a
-// second, and so an odd number, while the time of a failover is even.
-const restoredSQL = `CASE WHEN o.lost_at < loaded.at AND loaded.at < {{now}} + 1000000 AND (
+// second, and so an odd number, while the time of a failover is even. With the marker, it is when a
+// client first notices the restore, because a dump may leave old tables or procedures in place.
+const restoredSQL = `CASE WHEN dump.rounded THEN 999999 + {{now}} DIV 1000000 * 1000000
+	WHEN o.lost_at < loaded.at AND loaded.at < {{now}} + 1000000 AND (
 	(SELECT token FROM simba_floor WHERE id = 1)` + isEarlierSQL + ` OR
-	(SELECT token FROM simba_lease ORDER BY name LIMIT 1)` + isEarlierSQL + `) THEN loaded.at
-	WHEN dump.rounded THEN 999999 + {{now}} DIV 1000000 * 1000000 ELSE 0 END`
+	(SELECT token FROM simba_lease ORDER BY name LIMIT 1)` + isEarlierSQL + `) THEN loaded.at ELSE 0 END`
 
 // readOriginSQL returns an origin, for a session and its lease duration if it has no row.
 // The sessions in a dump do not count: they may have ended long ago, and clients stop for a restore.
