@@ -52,7 +52,11 @@
 // whether a standby was synchronous, so the store then withholds new leases for a lease duration.
 // That time usually counts from the promotion, and otherwise from the first client. A process with
 // a longer lease prolongs it until that process reaches the new primary, which it tries as soon as
-// its connection breaks. If it has died, the log names it. A restart causes no wait.
+// its connection breaks. If it has died, the log names it.
+//
+// A restart causes no wait, unless the server starts as a standby and is then promoted. Patroni does
+// that, so each of its restarts counts as a failover. Maintenance that keeps all rows, such as
+// VACUUM FULL, CLUSTER or pg_repack, causes no wait.
 //
 // # A major upgrade
 //
@@ -83,6 +87,7 @@ package postgres
 //	------------------  ------------------------  ----------------------  ----------------
 //	a handover          the releasing statement;  the next owner, and     its next renewal
 //	                    after an exchange,        observers               lists the lease
+//	                    its announcement or
 //	                    Store.handovers
 //	the release of an   Store.notifier            all listeners           retry
 //	election, a permit
@@ -101,6 +106,7 @@ package postgres
 // that belief must be right: see waits.go, and queue_overtaken.go in package session.
 //
 //	notify.go        sends in batches, and names the channels
+//	announce.go      reports the handovers of an exchange in its round trip
 //	silent.go        chooses the sender of a release, and polls the keys of Once
 //	interest.go      shows and tests an interest, with advisory locks
 //	waits.go         knows the names that need no interest, because the session is queued
