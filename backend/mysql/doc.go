@@ -36,8 +36,8 @@
 //
 // A promoted replica may lack the latest grants, and so may a restored dump. The store recognizes a
 // new primary by its server_id, and withholds new leases for a lease duration from the first
-// client. A process with a longer lease prolongs that time until it reaches the new primary. If it
-// has died, the log names it.
+// client. A process with a longer lease prolongs that time until it reaches the new primary, which
+// it tries at least every 15 s. If it has died, the log names it.
 //
 // A restart causes no wait, unless it changes the server_id. Bitnami's images draw a new one at each
 // start if replication is on, so each restart then counts as a failover. OPTIMIZE TABLE causes no wait.

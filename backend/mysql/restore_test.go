@@ -125,6 +125,17 @@ func TestMarkerIsAddedAfterABackup(t *testing.T) {
 	}
 }
 
+// The first tables of revision 8 had no marker.
+func TestMarkerIsAddedWithoutANewRevision(t *testing.T) {
+	t.Parallel()
+	url := newDatabase(t, server.For(t))
+	connect(t, url).MustExec("ALTER TABLE simba_origin DROP COLUMN marker")
+	s := openStore(t, url)
+	s.MustAcquire(s.OpenSession(time.Hour), "before")
+	wantSteps(t, url, addMarker)
+	s.MustAcquire(s.OpenSession(time.Hour), "after")
+}
+
 // The procedures are younger than a token, as after the script of an upgrade. A later dump without
 // them does not have their age.
 func TestRestoreIsNotDatedByOldProcedures(t *testing.T) {

@@ -52,7 +52,7 @@
 // whether a standby was synchronous, so the store then withholds new leases for a lease duration.
 // That time usually counts from the promotion, and otherwise from the first client. A process with
 // a longer lease prolongs it until that process reaches the new primary, which it tries as soon as
-// its connection breaks. If it has died, the log names it.
+// its connection breaks, and at least every 15 s. If it has died, the log names it.
 //
 // A restart causes no wait, unless the server starts as a standby and is then promoted. Patroni does
 // that, so each of its restarts counts as a failover. Maintenance that keeps all rows, such as

@@ -2,6 +2,8 @@ package postgres
 
 import (
 	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -40,6 +42,19 @@ func TestMaintenanceIsNoLoss(t *testing.T) {
 			t.Fatalf("%s: got %+v, %v", name, grant, err)
 		}
 	}
+}
+
+// The first tables of revision 7 had the origin_check of revision 6.
+func TestOriginCheckIsReplacedWithoutANewRevision(t *testing.T) {
+	t.Parallel()
+	url, app, exec := oldSchema(t, revision6)
+	mustMigrate(t, url)
+	former := regexp.MustCompile(`(?s)CREATE OR REPLACE FUNCTION "simba".origin_check.*?\$\$.*?\$\$`).FindString(revision6)
+	exec(strings.ReplaceAll(former, `"simba"`, "{{schema}}"))
+	s := openStore(t, app)
+	s.MustAcquire(s.OpenSession(time.Hour), "before")
+	wantSteps(t, url, "replace the function origin_check")
+	s.MustAcquire(s.OpenSession(time.Hour), "after")
 }
 
 // A dump of only the rows leaves the tables in place, as maintenance does.
