@@ -12,7 +12,7 @@ import (
 // need none, because their last leader contends again; see askLastLeader.
 type witness struct {
 	config Config
-	ended  *endedTerm
+	vouch  vouch
 	amend  actor.Ref
 }
 
@@ -21,11 +21,13 @@ type witness struct {
 const witnessIntervals = 3
 
 // leaveWitness follows the end of a term.
-func (s *schedule) leaveWitness(ctx actor.Context, ended *endedTerm) {
-	r := ended.record
-	if s.IsPartition && s.Plan.Durable && s.Plan.Attempts <= 1 && !s.term.Valid() &&
-		!r.Running && r.Next != 0 && r.Next <= s.wallNow(ctx) {
-		ctx.Spawn("witness "+s.Name, &witness{config: s.Config, ended: ended})
+func (s *schedule) leaveWitness(ctx actor.Context) {
+	if !s.IsPartition || !s.recordNote.isOpen() || s.Plan.Attempts > 1 || s.term.Valid() {
+		return
+	}
+	// A run whose jitter has ended in the outage has not begun, because its record was not confirmed.
+	if r, _ := ParseRecord(s.recordNote.Text()); !r.Running && r.Next != 0 && r.Next <= s.wallNow(ctx) {
+		ctx.Spawn("witness "+s.Name, &witness{config: s.Config, vouch: vouch{r, s.lossRepair.validUntil, s.Loss, s.Wall}})
 	}
 }
 
@@ -35,7 +37,7 @@ func (w *witness) Receive(ctx actor.Context, msg actor.Message) {
 	switch msg.(type) {
 	case actor.Started:
 		note := notestore.NoteConfig{Env: c.noteEnv(), Name: job.RunsName(c.Name), Retry: true, ReplyTo: ctx.Self()}
-		w.amend = ctx.Spawn("amend "+note.Name, notestore.NewAmend(note, vouch{w.ended, c.Loss, c.Wall}))
+		w.amend = ctx.Spawn("amend "+note.Name, notestore.NewAmend(note, w.vouch))
 	case notestore.Amended:
 		patience := witnessIntervals * c.Timeout
 		if c.Wall()-Moment(c.LastOutage.Load()) > Moment(patience) && ctx.Now() > c.Loss().GrantsResume.Add(patience) {
@@ -49,17 +51,17 @@ func (w *witness) Receive(ctx actor.Context, msg actor.Message) {
 // vouch is a [notestore.Edit] that sets [Record.Checked], if the store still has the record of a term
 // that has lasted until the loss.
 type vouch struct {
-	ended *endedTerm
-	loss  func() session.Loss
-	wall  func() Moment
+	own        Record // the last one that the store has confirmed to that term
+	validUntil actor.Instant
+	loss       func() session.Loss
+	wall       func() Moment
 }
 
 // Apply implements [notestore.Edit].
 func (e vouch) Apply(old string) (string, bool) {
 	r, _ := ParseRecord(old)
-	own := e.ended.record
-	isSame := r.Writer == own.Writer && r.Next == own.Next && r.Owed == own.Owed && !r.Running
-	if !isSame || !e.loss().Interrupted(e.ended.validUntil) {
+	isSame := r.Writer == e.own.Writer && r.Next == e.own.Next && r.Owed == e.own.Owed && !r.Running
+	if !isSame || !e.loss().Interrupted(e.validUntil) {
 		return old, false
 	}
 	r.Checked = e.wall()

@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -103,13 +104,59 @@ func TestSwitchoverLosesNoCustomerOfASet(t *testing.T) {
 					})
 				}
 				s.outage("10m45s", "11m15s", nil)
-				s.until("25m")
-				for i := range customers {
-					if n := strings.Count(s.runs.String(), fmt.Sprint("<", i, ">")); n != 1 {
-						s.Errorf("customer %d has had %d runs", i, n)
-					}
-				}
+				s.wantOneRunEach(customers)
 			})
 		}
+	}
+}
+
+// The jitter of some partitions ends in the outage, while their terms are still valid.
+func TestSwitchoverLosesNoTickOfAGroup(t *testing.T) {
+	const partitions = 60
+	tellLoss(t, "jitter", func(s *lossStory) {
+		run := func(_ context.Context, partition int, _ *simba.Term) error {
+			s.runs.add(fmt.Sprint("<", partition, ">"))
+			return nil
+		}
+		var first *lossReplica
+		for _, name := range []string{"a", "b", "c"} {
+			r := s.replica(name, func(r *lossReplica) {
+				must(r.Share("group", partitions, run, simba.OnSchedule(simba.Cron("10 * * * *", "UTC"), simba.Jitter(40*time.Second))))
+			})
+			first = cmp.Or(first, r)
+		}
+		s.until("10m2s")
+		first.isSlow.Store(true) // it gets a different seat
+		s.outage("10m2s", "10m30s", nil)
+		s.wantOneRunEach(partitions)
+	})
+}
+
+func (s *lossStory) wantOneRunEach(count int) {
+	s.Helper()
+	s.until("25m")
+	for i := range count {
+		if n := strings.Count(s.runs.String(), fmt.Sprint("<", i, ">")); n != 1 {
+			s.Errorf("number %d has had %d runs", i, n)
+		}
+	}
+}
+
+func TestStandbyLeavesALostRequestToTheLastLeader(t *testing.T) {
+	for lost, backup := range map[string]string{"start": "2m0.5s", "result": "2m10s"} {
+		tellLoss(t, lost, func(s *lossStory) {
+			work := func(r *lossReplica) {
+				r.before = func(context.Context) error { time.Sleep(15 * time.Second); return nil }
+				scheduled(tenMinutes)(r)
+			}
+			a, _ := s.replica("a", work), s.replica("b", work)
+			s.until("2m")
+			go s.operator.Run(s.Context(), "set.job", jobs.RunOptions{Tick: s.midnight})
+			data := s.backupAt(backup)
+			s.until("3m")
+			a.isSlow.Store(true)
+			s.outage("3m", "4m", data)
+			s.wantAt("9m", "a@0s", "set.job", jobs.OK)
+		})
 	}
 }

@@ -81,6 +81,17 @@ func TestTimesAroundALoss(t *testing.T) {
 				c.wantNotices("00:02:00 UTC was dropped: " + schedule.DoubtedTick)
 			}
 		},
+		"a standby repeats it if the line has retries": func(c *cluster) {
+			e := retried
+			e.options.Jitter = time.Minute
+			a, _ := both(c, e)
+			c.outage("3m10s", "3m20s", c.backupAt("2m0.2s"))
+			a.kill()
+			c.until("4m50s")
+			if c.startOf("report 2m0s a") > 2*time.Minute+time.Second {
+				c.wantStarts("report 2m0s a", "report 2m0s b")
+			}
+		},
 		"a standby runs a time whose jitter has outlasted the start of the outage": func(c *cluster) {
 			a, _ := both(c, entry{name: "report", times: "2 0 * * *", options: schedule.Options{Jitter: 10 * time.Minute}})
 			c.until("2m1s")
