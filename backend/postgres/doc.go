@@ -56,7 +56,8 @@
 //
 // A restart causes no wait, unless the server starts as a standby and is then promoted. Patroni does
 // that, so each of its restarts counts as a failover. Maintenance that keeps all rows, such as
-// VACUUM FULL, CLUSTER or pg_repack, causes no wait.
+// VACUUM FULL, CLUSTER or pg_repack, causes no wait. Only pg_repack with a VACUUM FULL or FREEZE after
+// it can look like a restore.
 //
 // # A major upgrade
 //

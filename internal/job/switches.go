@@ -72,6 +72,19 @@ func EndPauseOfSet(id uint64, now int64, skip bool) Change {
 	}
 }
 
+// KeepPauseOfSet returns the change that makes the pause in all a job's own, if it holds that job.
+// It is for a removed job whose set's pause is about to end. The job may only look removed, while the
+// processes that list it are away, and nobody has resumed it.
+func KeepPauseOfSet(all Control, set string, now int64) Change {
+	return func(c *Control) {
+		if p := (Switches{*c, all, set}).At(now); p.Own.ID == 0 && p.Shared.ID != 0 {
+			c.Pause = p.Shared
+			c.Pause.ID = c.Pause.ID%MaxID + 1 // no copy of v0.18
+			c.MakeRoom()
+		}
+	}
+}
+
 // separate moves a pause that v0.18 or v0.17 has copied from the set back to the set's control.
 // The newer of the two counts. v0.17 has stored only the copies.
 func (s Switches) separate() (own, shared Control) {

@@ -140,12 +140,17 @@ func TestRemovalEndsAnUnusedPauseOfASet(t *testing.T) {
 					}
 					must(operator.PauseSet(t.Context(), set, jobs.PauseOptions{}))
 					must(operator.Resume(t.Context(), set+".acme", jobs.ResumeOptions{}))
+					initech := v.entries[2]
 					if v.entries = v.entries[:c.keeps]; c.isReplaced {
 						v.signUp("wonka")
 					}
 					must(0, v.set.Update(v.entries))
 					time.Sleep(time.Minute)
+					v.entries = append(v.entries, initech)
 					v.signUp("later")
+					if j := must(operator.List(t.Context(), set+".initech"))[0]; j.State != jobs.Paused {
+						t.Errorf("a job that nobody has resumed is %s after its return", j.State)
+					}
 					if j := must(operator.List(t.Context(), set+".later"))[0]; (j.State == jobs.OK) != c.isOver {
 						t.Errorf("a later job is %s, and the pause of the set should be over: %t", j.State, c.isOver)
 					}

@@ -54,6 +54,27 @@ func (d *dispatcher) mayHaveRun(loss session.Loss, due moment) bool {
 	return loss.MayHaveRun(at) && d.unseenLoss != 0 && at <= d.unseenLoss
 }
 
+// dropDoubtedPending drops the pending tick of a line without retries, if its wait may have been over
+// before a loss, which may then hide its start. While an exclusive line has a run, that depends on
+// its process: a living one records the result, and otherwise watched calls this again. lastEnd is
+// when the last run of the line has ended, or zero if that is unknown.
+//
+// A tick that has waited only for the late runs of other lines starts, because its record does not
+// show until when.
+func (d *dispatcher) dropDoubtedPending(ctx actor.Context, l *line, lastEnd, now moment) {
+	p := l.record.Pending
+	if !l.listed || l.hasRetries() || l.skips(p.Tick, now) || d.isOccupied(l) || p.NotBefore == 0 && !l.Exclusive {
+		return
+	}
+	ready := max(p.Tick, p.NotBefore, l.record.BlocksUntil)
+	if l.Exclusive {
+		ready = max(ready, lastEnd)
+	}
+	if d.mayHaveRun(d.env.View().Loss, ready) {
+		d.dropPending(ctx, l, schedule.DoubtedTick)
+	}
+}
+
 // dropDoubted drops the ticks that may have had a run, of the lines without retries, and the
 // pending ticks that were lost.
 func (d *dispatcher) dropDoubted(ctx actor.Context, now moment) {

@@ -41,6 +41,7 @@ func TestTimesAroundALoss(t *testing.T) {
 	}
 	jittered := entry{name: "report", times: "2 0 * * *", options: schedule.Options{Jitter: 20 * time.Hour}}
 	briefJitter := entry{name: "report", times: "2 0 * * *", options: schedule.Options{Jitter: time.Minute}}
+	longRuns := entry{name: "dump", times: "1,2 0 * * *", takes: 90 * time.Second, exclusive: true}
 	wantDoubt := func(c *cluster) {
 		c.Helper()
 		c.until("4m30s")
@@ -81,7 +82,25 @@ func TestTimesAroundALoss(t *testing.T) {
 				c.wantNotices("00:02:00 UTC was dropped: " + schedule.DoubtedTick)
 			}
 		},
-		"a standby repeats it if the line has retries": func(c *cluster) {
+		"a standby does not repeat an exclusive time whose start after a long run is lost": func(c *cluster) {
+			a, _ := both(c, longRuns)
+			c.outage("2m40s", "3m", c.backupAt("2m10s"))
+			a.kill()
+			c.until("6m")
+			c.wantStarts("dump 1m0s a", "dump 2m0s a")
+			c.wantNotices("00:01:00 UTC", "00:02:00 UTC was dropped: "+schedule.DoubtedTick)
+		},
+		"a standby runs that time if the long run has ended in the outage": func(c *cluster) {
+			a, _ := both(c, longRuns)
+			c.until("2m10s")
+			a.lag.Store(int64(100 * time.Millisecond))
+			c.outage("2m10s", "3m", nil)
+			c.until("6m")
+			if starts := c.takeStarts(); len(starts) != 2 {
+				c.Errorf("got the runs %q, want one for each time", starts)
+			}
+		},
+		"a standby repeats a lost start after a jitter if the line has retries": func(c *cluster) {
 			e := retried
 			e.options.Jitter = time.Minute
 			a, _ := both(c, e)

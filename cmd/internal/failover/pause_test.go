@@ -146,3 +146,25 @@ func TestEditedLineKeepsItsPause(t *testing.T) {
 		})
 	}
 }
+
+// A machine with an older file takes a line for removed while the other machine restarts.
+func TestLineThatReturnsKeepsThePauseOfItsCrontab(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		held, later := entry{name: "held", times: "5 0 * * *"}, entry{name: "later", times: "5 0 * * *"}
+		resumed := entry{name: "resumed", times: "0 1 * * *"}
+		a := c.start("a", resumed, held)
+		c.until("1m")
+		_, err := c.operator.PauseSet(c.Context(), "shop", jobs.PauseOptions{})
+		c.check(err)
+		_, err = c.operator.Resume(c.Context(), "shop.resumed", jobs.ResumeOptions{})
+		c.check(err)
+		b := c.start("b", resumed)
+		a.kill()
+		c.until("3m")
+		b.kill()
+		c.start("c", resumed, held, later)
+		c.until("6m")
+		c.wantStarts("later 5m0s c")
+		c.wantJob("held", jobs.Paused, "")
+	})
+}

@@ -111,6 +111,7 @@ func (d *dispatcher) findReplaced(now moment) {
 }
 
 // endUnusedPause ends the pause of the crontab if the file has lost lines, and has only exempt ones left.
+// The lines that were removed during the pause keep it, in case they return.
 func (d *dispatcher) endUnusedPause(ctx actor.Context, now moment) {
 	isRemoved := func(l *line) bool { return d.isRecorded(l) && !l.listed }
 	isHeld := func(l *line) bool { return l.pauses(now).Shared.ID != 0 }
@@ -119,6 +120,26 @@ func (d *dispatcher) endUnusedPause(ctx actor.Context, now moment) {
 		!slices.ContainsFunc(slices.Collect(maps.Values(d.lines)), isRemoved) {
 		return
 	}
-	all := job.AllName(d.Name)
-	d.writer.add(ctx, job.ControlName(all), write{edit: job.EndPauseOfSet(pause.ID, milli(now), false), control: all})
+	var removed []string
+	for name, r := range d.survey.records {
+		if d.byControl[job.ControlName(name)] == nil && (r.Retired == 0 || milli(r.Retired) >= pause.Since) {
+			removed = append(removed, name)
+		}
+	}
+	d.endPauseAfter(ctx, removed, d.switches.Shared)
+}
+
+// endPauseAfter gives each of the removed lines the pause in all as its own, and then ends that.
+func (d *dispatcher) endPauseAfter(ctx actor.Context, removed []string, all job.Control) {
+	now := milli(d.Wall())
+	w := write{control: job.AllName(d.Name), edit: job.EndPauseOfSet(all.Pause.ID, now, false), done: func(actor.Context, string) {
+		d.Log.Info("simba: the pause of the crontab has ended, because all its remaining lines were resumed", "name", d.Name)
+	}}
+	if len(removed) > 0 {
+		w = write{control: removed[0], edit: job.KeepPauseOfSet(all, d.Name, now), done: func(ctx actor.Context, _ string) {
+			d.endPauseAfter(ctx, removed[1:], all)
+		}}
+	}
+	d.writer.add(ctx, job.ControlName(w.control), w)
+	d.writer.flush(ctx)
 }

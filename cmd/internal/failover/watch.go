@@ -114,8 +114,12 @@ func (d *dispatcher) watched(ctx actor.Context, m watched) {
 		lease := job.RunsName(l.Name)
 		l.record = cronnote.ParseRecord(d.writer.learn(lease, m.notes[lease]))
 		for process, rounds := range d.missing {
-			if rounds >= missingRounds {
-				d.reportLoss(ctx, l, process)
+			if rounds < missingRounds {
+				continue
+			}
+			_, owesResult := l.record.Runner(process)
+			if d.reportLoss(ctx, l, process); owesResult {
+				d.dropDoubtedPending(ctx, l, 0, d.Wall())
 			}
 		}
 		if l.Exclusive {

@@ -20,6 +20,8 @@ func (l *eventLog) setEvent(r observe.Record) {
 		l.log.Error("simba: an entry of a set of schedules is invalid", "name", e.Name, "err", e.Err)
 	case scheduleset.Retired:
 		l.log.Info("simba: no process lists the job any more, so it counts as removed", "name", e.Name)
+	case scheduleset.PauseEnded:
+		l.log.Info("simba: the pause of the set has ended, because all its remaining jobs were resumed", "set", e.Set)
 	case scheduleset.ListsDiffer:
 		l.log.Warn("simba: the processes of a set have different lists; a different one runs a job that this one does not list",
 			"set", e.Set, "name", e.Name, "holder", e.Holder, "jobs", e.Jobs,

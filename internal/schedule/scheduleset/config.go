@@ -72,6 +72,8 @@ type Job struct {
 type (
 	// Retired says that the job Name was marked as removed.
 	Retired struct{ Name string }
+	// PauseEnded says that the removal of a job has ended the pause of Set.
+	PauseEnded struct{ Set string }
 	// ListsDiffer says that other processes have kept running jobs that this one does not list.
 	ListsDiffer struct {
 		Set    string // its name

@@ -14,17 +14,20 @@ import (
 
 // pauseReview is an actor that ends the pause of a set if the removal of jobs has left only exempt
 // ones. It counts the jobs of this process, which may have no record yet, and those at the store.
+// The jobs that were removed during the pause keep it, in case they return.
 //
 // It tries once. After a failure, the pause stays in force, and operators see it.
 type pauseReview struct {
 	Config
 	wanted Update // not empty
 
-	all     job.Control     // has the pause of the set
-	isJob   map[string]bool // by the name of the control
-	isFree  map[string]bool // the controls that exempt their jobs
-	request actor.Ref       // ends the pause, or nil
-	wait    uint64          // identifies what the actor waits for
+	all      job.Control     // has the pause of the set
+	isJob    map[string]bool // by the name of the control
+	isFree   map[string]bool // the controls that exempt their jobs
+	removed  []string        // during the pause, and without their own one yet
+	isEnding bool            // request is the last one
+	request  actor.Ref       // changes a control, or nil
+	wait     uint64          // identifies what the actor waits for
 }
 
 // Receive handles one message.
@@ -46,7 +49,7 @@ func (p *pauseReview) Receive(ctx actor.Context, msg actor.Message) {
 			p.giveUp(ctx)
 		}
 	case notestore.Amended:
-		ctx.Stop()
+		p.changed(ctx, m)
 	}
 }
 
@@ -105,8 +108,14 @@ func (p *pauseReview) listed(ctx actor.Context, a *backend.ListNotesAnswer) {
 		stem, _ := job.Stem(e.Name)
 		if job.HasRole(e.Name, job.ControlName("")) {
 			p.isFree[e.Name] = !p.holds(job.ParseControl(e.Note.Text))
-		} else if r, _ := schedule.ParseRecord(e.Note.Text); r.Set == p.Name && r.Retired == 0 {
+			continue
+		}
+		switch r, _ := schedule.ParseRecord(e.Note.Text); {
+		case r.Set != p.Name:
+		case r.Retired == 0:
 			p.isJob[job.ControlName(cmp.Or(r.Job, stem))] = true
+		case time.Duration(r.Retired).Milliseconds() >= p.all.Pause.Since:
+			p.removed = append(p.removed, cmp.Or(r.Job, stem))
 		}
 	}
 	if a.Page.Next != "" {
@@ -123,7 +132,27 @@ func (p *pauseReview) endIfUnused(ctx actor.Context) {
 			return
 		}
 	}
-	end := job.EndPauseOfSet(p.all.Pause.ID, p.now(), false)
-	p.request = ctx.Spawn("resume "+p.Name, operator.NewRequest(p.Env, job.AllName(p.Name), end, ctx.Self()))
+	p.changeNext(ctx)
+}
+
+// changeNext changes the control of the next removed job, or else that of the set.
+func (p *pauseReview) changeNext(ctx actor.Context) {
+	name, change := job.AllName(p.Name), job.EndPauseOfSet(p.all.Pause.ID, p.now(), false)
+	if p.isEnding = len(p.removed) == 0; !p.isEnding {
+		name, change = p.removed[0], job.KeepPauseOfSet(p.all, p.Name, p.now())
+		p.removed = p.removed[1:]
+	}
+	p.request = ctx.Spawn("request "+name, operator.NewRequest(p.Env, name, change, ctx.Self()))
 	p.beginWait(ctx)
+}
+
+func (p *pauseReview) changed(ctx actor.Context, m notestore.Amended) {
+	if m.Err == nil && !p.isEnding {
+		p.changeNext(ctx)
+		return
+	}
+	if m.Err == nil && m.Written {
+		p.Log(PauseEnded{Set: p.Name})
+	}
+	ctx.Stop()
 }
