@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/simba-go/simba"
 	"github.com/simba-go/simba/backend/memory"
 	"github.com/simba-go/simba/schedule/jobs"
 )
@@ -11,7 +12,8 @@ import (
 // request asks for a run at a moment, and returns data that have the request, but not its start.
 func (p *play) request(moment string) *memory.Model {
 	p.until(moment)
-	go p.operator.Run(p.Context(), bill, jobs.RunOptions{Tick: p.midnight})
+	operator := jobs.New(p.server.Connect(nil), simba.WithClock(p.clock)) // unlike p.operator, it waits for Backup
+	go operator.Run(p.Context(), bill, jobs.RunOptions{Tick: p.midnight})
 	time.Sleep(200 * time.Millisecond)
 	return p.server.Backup()
 }
