@@ -73,13 +73,13 @@ func EndPauseOfSet(id uint64, now int64, skip bool) Change {
 }
 
 // KeepPauseOfSet returns the change that makes the pause in all a job's own, if it holds that job.
-// It is for a removed job whose set's pause is about to end. The job may only look removed, while the
-// processes that list it are away, and nobody has resumed it.
+// It is for a removed job whose set's pause is about to end. Such a job may only look removed, while
+// the processes that list it restart. It must stay paused until an operator resumes it.
 func KeepPauseOfSet(all Control, set string, now int64) Change {
 	return func(c *Control) {
 		if p := (Switches{*c, all, set}).At(now); p.Own.ID == 0 && p.Shared.ID != 0 {
 			c.Pause = p.Shared
-			c.Pause.ID = c.Pause.ID%MaxID + 1 // no copy of v0.18
+			c.Pause.ID = c.Pause.ID%MaxID + 1 // with the id of the set's pause, separate would take it for a copy
 			c.MakeRoom()
 		}
 	}

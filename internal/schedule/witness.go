@@ -7,8 +7,8 @@ import (
 	"github.com/simba-go/simba/session"
 )
 
-// witness is an actor that speaks for a partition's term after it has ended with a waiting tick. If a
-// loss was the reason, it sets [Record.Checked], so that the next owner runs that tick. Other jobs
+// witness is an actor that starts when a partition's term has ended with a waiting tick. If a loss
+// was the reason, it sets [Record.Checked], so that the next owner runs that tick. Other jobs
 // need none, because their last leader contends again; see askLastLeader.
 type witness struct {
 	config Config

@@ -149,7 +149,7 @@ func TestRemovalEndsAnUnusedPauseOfASet(t *testing.T) {
 					v.entries = append(v.entries, initech)
 					v.signUp("later")
 					if j := must(operator.List(t.Context(), set+".initech"))[0]; j.State != jobs.Paused {
-						t.Errorf("a job that nobody has resumed is %s after its return", j.State)
+						t.Errorf("the job is %s after its return, want paused: the operator has not resumed it", j.State)
 					}
 					if j := must(operator.List(t.Context(), set+".later"))[0]; (j.State == jobs.OK) != c.isOver {
 						t.Errorf("a later job is %s, and the pause of the set should be over: %t", j.State, c.isOver)

@@ -24,8 +24,8 @@ type pauseReview struct {
 	all      job.Control     // has the pause of the set
 	isJob    map[string]bool // by the name of the control
 	isFree   map[string]bool // the controls that exempt their jobs
-	removed  []string        // during the pause, and without their own one yet
-	isEnding bool            // request is the last one
+	removed  []string        // the jobs that were removed during the pause, and have yet to get it
+	isEnding bool            // request ends the pause of the set
 	request  actor.Ref       // changes a control, or nil
 	wait     uint64          // identifies what the actor waits for
 }
